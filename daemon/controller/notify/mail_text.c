@@ -97,6 +97,9 @@ static void describe_job(struct draft *draft, const struct mail_facts *facts)
         buffer_format(&draft->subject, ", %" PRIu32 " warning%s", job->warning_count,
                       job->warning_count == 1 ? "" : "s");
     buffer_format(&draft->body, "\nFor details, run: wafer show %s\n", id);
+    if (facts->delivery->event == EVENT(HELD))
+        buffer_append_text(&draft->body, "Other jobs may be held too. To list them, run: "
+                                         "wafer ls --state HELD\n");
     if (facts->delivery->event == EVENT(APPROVAL_NEEDED))
         buffer_append_text(&draft->body, "To list the open requests, run: wafer approval ls\n");
 }
@@ -187,7 +190,7 @@ char *mail_text(const struct mail_facts *facts)
         describe_system(&draft, facts->delivery);
     else if (!facts->job)
         describe_approval(&draft, facts->delivery);
-    else if (facts->delivery->is_for_array)
+    else if (facts->delivery->is_for_array && facts->delivery->event != EVENT(HELD))
         describe_array(&draft, facts);
     else
         describe_job(&draft, facts);

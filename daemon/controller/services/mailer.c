@@ -58,8 +58,9 @@ static int prepare(struct mail *mail, const struct effect *effect, const char *u
     int r = delivery->job && !job
                 ? notification_recall_job(mail->daemon, delivery->job, &job, &mail->diag)
                 : 0;
-    bool ends_array =
-        job && delivery->is_for_array && delivery->event != WAFER__NOTIFY_SPEC__EVENT__STARTED;
+    bool ends_array = job && delivery->is_for_array &&
+                      delivery->event != WAFER__NOTIFY_SPEC__EVENT__STARTED &&
+                      delivery->event != WAFER__NOTIFY_SPEC__EVENT__HELD;
     if (ends_array)
         r = store_history_range(mail->daemon->store, job->array_id, job->array_size, count_task,
                                 &tasks, &mail->diag);

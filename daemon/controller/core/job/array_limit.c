@@ -15,18 +15,35 @@ Wafer__ArrayFailures array_failures(const struct array *array)
     state.array = array->id;
     state.count = array->failures;
     state.has_has_started = state.has_started = array->has_started;
+    state.has_events = array->events != 0;
+    state.events = array->events;
     return state;
 }
 
-void array_set_failures(struct core *core, struct array *array, uint32_t count, bool has_started)
+bool array_failures_are_empty(const Wafer__ArrayFailures *state)
+{
+    return !state->count && !state->has_started && !state->events;
+}
+
+void array_set_failures(struct core *core, struct array *array, const Wafer__ArrayFailures *next)
 {
     const Wafer__ArrayFailures was = array_failures(array);
 
-    array->failures = count;
-    array->has_started = has_started;
+    array->failures = next->count;
+    array->has_started = next->has_started;
+    array->events = next->events;
     const Wafer__ArrayFailures now = array_failures(array);
-    hash_exchange(core, was.count || was.has_started ? &was.base : NULL,
-                  count || has_started ? &now.base : NULL);
+    hash_exchange(core, array_failures_are_empty(&was) ? NULL : &was.base,
+                  array_failures_are_empty(&now) ? NULL : &now.base);
+}
+
+void array_note_event(struct core *core, const struct job *job, Wafer__NotifySpec__Event event)
+{
+    if (!job || !job->array || (unsigned)event >= 32)
+        return;
+    Wafer__ArrayFailures next = array_failures(job->array);
+    next.events |= 1U << event;
+    array_set_failures(core, job->array, &next);
 }
 
 static bool is_failure(Wafer__Job__State state)
@@ -84,9 +101,12 @@ void array_limit_note_change(struct core *core, const struct job *job, Wafer__Jo
         return;
     bool has_failed = job->state.state != before && is_failure(job->state.state);
     bool has_started = sends_mail && job->state.has_first_started_us;
-    if (has_failed || (has_started && !job->array->has_started))
-        array_set_failures(core, job->array, job->array->failures + has_failed,
-                           job->array->has_started || has_started);
+    if (has_failed || (has_started && !job->array->has_started)) {
+        Wafer__ArrayFailures next = array_failures(job->array);
+        next.count += has_failed;
+        next.has_started |= has_started;
+        array_set_failures(core, job->array, &next);
+    }
     core->has_failed_array |= may_reach_limit(job);
 }
 

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "core/explain/view.h"
+#include "core/job/holds.h"
 #include "core/state/state.h"
 
 #define RETRY_FIRST_US SECOND_US
@@ -174,9 +175,13 @@ static char *describe(const Wafer__DeliveryState *state)
 
     if (state->webhook)
         return text_format("%s to %s", event, state->webhook);
+    if (url_is_mailto(state->url) && state->is_for_array)
+        return text_format("the array's %s by mail",
+                           state->event == WAFER__NOTIFY_SPEC__EVENT__STARTED ? "start"
+                           : state->event == WAFER__NOTIFY_SPEC__EVENT__HELD  ? "first hold"
+                                                                              : "end");
     if (url_is_mailto(state->url))
-        return text_format("%s by mail", !state->is_for_array ? event
-                                         : state->event == WAFER__NOTIFY_SPEC__EVENT__STARTED ? "the array's start" : "the array's end");
+        return text_format("%s by mail", event);
     owned(free) char *origin = url_parse(state->url, &url, NULL) < 0 ? NULL : url_origin(&url);
     return text_format("%s to %s", event, origin ? origin : "a URL");
 }
@@ -194,15 +199,40 @@ static void record_delivery(struct core *core, Wafer__RecordKind kind, Wafer__De
     core_record(core, &record);
 }
 
-/* A user's own mails count together. Each destination of the site has a count of its own for that
- * user, so that a sweep cannot use up the mails about approvals. */
+/* Mails about failures and about holds each have a count of their own, so that the other mails of a
+ * sweep cannot use it up. */
+static const char *mail_topic(const struct core *core, const Wafer__DeliveryState *state)
+{
+    const struct job *task = state->is_for_array ? core_job(core, state->job) : NULL;
+
+    switch (state->event) {
+    case WAFER__NOTIFY_SPEC__EVENT__HELD: return "hold";
+    case WAFER__NOTIFY_SPEC__EVENT__STARTED: return "other";
+    case WAFER__NOTIFY_SPEC__EVENT__FAILED:
+    case WAFER__NOTIFY_SPEC__EVENT__TIMEOUT:
+    case WAFER__NOTIFY_SPEC__EVENT__LOST: return "failure";
+    default: return task && task->array->failures ? "failure" : "other";
+    }
+}
+
+/* A user's own mails about one topic count together. Each destination of the site has counts of its
+ * own for that user, so that a sweep cannot use up the mails about approvals. */
 static bool exceeds_mail_limit(struct core *core, const Wafer__DeliveryState *state)
 {
     const struct core_webhook *webhook = state->webhook ? find_webhook(core, state->webhook) : NULL;
     bool is_mail = webhook ? webhook->is_mail : url_is_mailto(state->url);
 
-    return is_mail && core->config.mail &&
-           !mail_take_allowance(core, key_of(text_format("%u %s", state->uid, state->webhook ?: "")));
+    if (!is_mail || !core->config.mail)
+        return false;
+    uint64_t key =
+        key_of(text_format("%u %s %s", state->uid, mail_topic(core, state), state->webhook ?: ""));
+    return !mail_take_allowance(core, key, core->config.mail->per_hour);
+}
+
+/* One change of the roles can hold all jobs of a user, so each recipient gets one mail an hour. */
+static bool knows_of_lost_access(struct core *core, uid_t uid, const char *recipient)
+{
+    return !mail_take_allowance(core, key_of(text_format("%u access %s", uid, recipient)), 1);
 }
 
 static void queue(struct core *core, Wafer__DeliveryState state, const char *target)
@@ -259,8 +289,11 @@ static void owe(struct core *core, const struct job *job, int event, int64_t at_
     mail_find_due(core, job, event, next, &recipients);
     if (recipients.count && mail_is_for_array(job))
         SET(&state, is_for_array, true);
+    bool is_for_access =
+        event == WAFER__NOTIFY_SPEC__EVENT__HELD && hold_of_draft(next) == WAFER__HOLD__FOR_ACCESS;
     for (size_t i = 0; i < recipients.count; i++)
-        queue(core, state, recipients.items[i]);
+        if (!is_for_access || !knows_of_lost_access(core, state.uid, recipients.items[i]))
+            queue(core, state, recipients.items[i]);
 }
 
 static bool is_down(const Wafer__SystemState *state)
@@ -296,7 +329,7 @@ static void owe_for_system(struct core *core, const Wafer__Record *draft)
         owe_system_event(core, draft, WAFER__NOTIFY_SPEC__EVENT__SYSTEM_UP);
 }
 
-void deliveries_owe(struct core *core, const Wafer__Record *draft)
+void deliveries_owe(struct core *core, Wafer__Record *draft)
 {
     const struct job *job = draft->job_state ? core_job(core, draft->job_state->id) : NULL;
     int event = job ? event_of(draft) : -1;
@@ -307,8 +340,11 @@ void deliveries_owe(struct core *core, const Wafer__Record *draft)
         return;
     /* Of one that a lost record has ended nobody was told. */
     bool was_held = job->state.state == WAFER__JOB__STATE__HELD && !job->unsure;
-    if (event >= 0 && !(event == WAFER__NOTIFY_SPEC__EVENT__HELD && was_held))
+    if (event >= 0 && !(event == WAFER__NOTIFY_SPEC__EVENT__HELD && was_held)) {
         owe(core, job, event, event_us(core, draft), draft->job_state);
+        if (mail_array_must_remember(job, event, draft->job_state))
+            SET(draft, array_event, (Wafer__NotifySpec__Event)event);
+    }
     if (is_fallback(job, draft))
         owe(core, job, WAFER__NOTIFY_SPEC__EVENT__FALLBACK, core->now_us, draft->job_state);
 }

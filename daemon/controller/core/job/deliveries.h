@@ -10,8 +10,8 @@
 #include "base/strings.h"
 #include "core/state/state.h"
 
-/* Queue what webhooks are owed once `draft` is applied. */
-void deliveries_owe(struct core *core, const Wafer__Record *draft);
+/* Queue what webhooks are owed once `draft` is applied. This may set its `array_event`. */
+void deliveries_owe(struct core *core, Wafer__Record *draft);
 /* The same for what no record says of a job; `event` is of now. */
 void deliveries_owe_event(struct core *core, const struct job *job, Wafer__NotifySpec__Event event);
 /* Notify the site webhooks of an approval request that has no job. */
@@ -35,11 +35,13 @@ void mail_find_due(const struct core *core, const struct job *job, int event,
                    const Wafer__JobState *next, struct strings *ret);
 /* Whether the job is a task, and its --mail-type applies to the array as a whole. */
 bool mail_is_for_array(const struct job *job);
+/* Whether the event changes which mails the task's array sends later. */
+bool mail_array_must_remember(const struct job *job, int event, const Wafer__JobState *next);
 /* Lines for the submitter about mail that will not come; NULL without --mail-type. */
 char *mail_note(const struct core *core, const struct job *job);
-/* Count a mail under `key`, unless that has reached its limit for the hour. The counts are not
+/* Count a mail under `key`, unless that has reached `limit` in this hour. The counts are not
  * durable, so a restart begins a new hour. */
-bool mail_take_allowance(struct core *core, uint64_t key);
+bool mail_take_allowance(struct core *core, uint64_t key, uint32_t limit);
 void mail_windows_free(struct core *core);
 
 #endif

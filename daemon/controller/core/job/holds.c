@@ -18,6 +18,11 @@ static Wafer__Hold hold_of(const struct core *core, const struct job *job)
                                                                     : WAFER__HOLD__BY_PERSON;
 }
 
+Wafer__Hold hold_of_draft(const Wafer__JobState *next)
+{
+    return next->has_hold ? next->hold : WAFER__HOLD__FOR_REPAIR;
+}
+
 void hold_complete(const struct core *core, Wafer__JobState *next)
 {
     bool is_held = next->state == WAFER__JOB__STATE__HELD || (next->stop && next->stop->held);
@@ -29,7 +34,8 @@ void hold_complete(const struct core *core, Wafer__JobState *next)
     } else if (!next->has_hold) {
         const struct job *job = core_job(core, next->id);
         bool was_held = job && job->state.state == WAFER__JOB__STATE__HELD;
-        SET(next, hold, was_held ? hold_of(core, job) : WAFER__HOLD__FOR_REPAIR);
+        Wafer__Hold hold = was_held ? hold_of(core, job) : hold_of_draft(next);
+        SET(next, hold, hold);
     }
 }
 

@@ -16,6 +16,9 @@
  * UsedState.hold_has_ended. core_record() calls this for each new state. */
 void hold_complete(const struct core *core, Wafer__JobState *next);
 
+/* The kind of a new hold, also before hold_complete(). */
+Wafer__Hold hold_of_draft(const Wafer__JobState *next);
+
 /* Stop a running job within its grace period, and hold it afterwards. This is not a retry. */
 void hold_running(struct core *core, struct job *job, Wafer__Hold kind, const char *text);
 

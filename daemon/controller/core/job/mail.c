@@ -9,6 +9,7 @@
 #include "batch/mail_types.h"
 #include "core/attempt/attempts.h"
 #include "core/job/deliveries.h"
+#include "core/job/holds.h"
 #include "model/program_resources.h"
 
 #define EVENT(name) WAFER__NOTIFY_SPEC__EVENT__##name
@@ -102,7 +103,8 @@ bool mail_is_for_array(const struct job *job)
     return types && !(types & MAIL_ARRAY_TASKS);
 }
 
-/* The types that an event fulfils. As in Slurm, a cancellation is an END but not a FAIL. */
+/* The types that an event fulfils. As in Slurm, a cancellation is an END but not a FAIL. A hold
+ * that no person has requested is a FAIL, because the job needs a person. */
 static unsigned types_of_event(int event, const Wafer__JobState *next)
 {
     bool lost_dependency = next->cause == WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED;
@@ -110,6 +112,7 @@ static unsigned types_of_event(int event, const Wafer__JobState *next)
     switch (event) {
     case EVENT(STARTED): return MAIL_BEGIN;
     case EVENT(REQUEUED): return MAIL_REQUEUE;
+    case EVENT(HELD): return hold_of_draft(next) == WAFER__HOLD__BY_PERSON ? 0 : MAIL_FAIL;
     case EVENT(SUCCEEDED): return MAIL_END;
     case EVENT(CANCELLED): return MAIL_END | (lost_dependency ? MAIL_INVALID_DEPEND : 0);
     case EVENT(TIMEOUT): return MAIL_END | MAIL_FAIL | MAIL_TIME_LIMIT;
@@ -132,14 +135,33 @@ static bool is_last_active_task(const struct job *job)
     return true;
 }
 
-/* An array begins with its first task, and ends with its last. It fails if any task has failed. */
-static unsigned types_of_array(const struct job *job, unsigned of_task)
+static bool array_had(const struct job *job, int event)
 {
-    if (of_task & MAIL_BEGIN)
-        return job->array->has_started ? 0 : MAIL_BEGIN;
+    return job->array->events >> event & 1;
+}
+
+/* A hold for lost access has its own limit. It may end, so it must not hide a later hold. */
+bool mail_array_must_remember(const struct job *job, int event, const Wafer__JobState *next)
+{
+    bool is_lasting_hold = event == EVENT(HELD) && types_of_event(event, next) &&
+                           hold_of_draft(next) != WAFER__HOLD__FOR_ACCESS;
+
+    return (is_lasting_hold || event == EVENT(REQUEUED)) && mail_is_for_array(job) &&
+           !array_had(job, event);
+}
+
+/* An array begins with its first task, and ends with its last. As in Slurm, its end is also a FAIL
+ * or a REQUEUE if any task had one. Only its first hold sends mail. */
+static unsigned types_of_array(const struct job *job, int event, unsigned of_task)
+{
+    if (event == EVENT(STARTED))
+        return job->array->has_started ? 0 : of_task;
+    if (event == EVENT(HELD))
+        return array_had(job, event) ? 0 : of_task;
     if (!(of_task & MAIL_END) || !is_last_active_task(job))
         return 0;
-    return of_task | (job->array->failures ? MAIL_FAIL : 0);
+    return of_task | (job->array->failures ? MAIL_FAIL : 0) |
+           (array_had(job, EVENT(REQUEUED)) ? MAIL_REQUEUE : 0);
 }
 
 void mail_find_due(const struct core *core, const struct job *job, int event,
@@ -148,10 +170,11 @@ void mail_find_due(const struct core *core, const struct job *job, int event,
     owned(strings_done) struct strings refusals = { NULL, 0 };
     unsigned wanted = core->config.mail ? types_of(job) : 0;
 
-    if (!wanted || is_left_to_slurm(core, job))
+    /* Slurm does not know of Waferd's holds. */
+    if (!wanted || (is_left_to_slurm(core, job) && event != EVENT(HELD)))
         return;
     unsigned fulfilled = types_of_event(event, next);
-    if (wanted & (mail_is_for_array(job) ? types_of_array(job, fulfilled) : fulfilled))
+    if (wanted & (mail_is_for_array(job) ? types_of_array(job, event, fulfilled) : fulfilled))
         find_recipients(core, job, ret, &refusals);
 }
 
@@ -190,7 +213,7 @@ struct mail_window {
     uint32_t count;
 };
 
-bool mail_take_allowance(struct core *core, uint64_t key)
+bool mail_take_allowance(struct core *core, uint64_t key, uint32_t limit)
 {
     struct mail_window *window = map_get(&core->mail_windows, key);
 
@@ -198,7 +221,7 @@ bool mail_take_allowance(struct core *core, uint64_t key)
         map_put(&core->mail_windows, key, window = NEW(struct mail_window));
     if (core->mono_us >= window->end_us)
         *window = (struct mail_window){ .end_us = core->mono_us + HOUR_US };
-    if (window->count >= core->config.mail->per_hour)
+    if (window->count >= limit)
         return false;
     window->count++;
     return true;

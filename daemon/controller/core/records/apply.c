@@ -14,6 +14,7 @@
 #include "core/governance/owner_groups.h"
 #include "core/governance/tokens.h"
 #include "core/governance/users.h"
+#include "core/job/array_limit.h"
 #include "core/job/deliveries.h"
 #include "core/job/holds.h"
 #include "core/job/dependencies.h"
@@ -82,6 +83,8 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
     }
     if (r < 0)
         return r;
+    if (record->has_array_event)
+        array_note_event(core, core_job(core, record->job), record->array_event);
     if (record->progress)
         job_change_progress(core, core_job(core, record->job), record->progress);
     if (record->checkpoint)

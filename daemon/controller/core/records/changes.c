@@ -121,7 +121,7 @@ static void array_leave(struct core *core, struct job *job)
         return;
     list_remove(&job->array_link);
     if (list_is_empty(&job->array->elements)) {
-        array_set_failures(core, job->array, 0, false);
+        array_set_failures(core, job->array, &(Wafer__ArrayFailures){ .count = 0 });
         map_remove(&core->arrays, job->array->id);
         list_remove(&job->array->open_link);
         free(job->array);

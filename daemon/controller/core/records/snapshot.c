@@ -135,7 +135,7 @@ int core_save(const struct core *core, core_emit_fn emit, void *userdata)
     cursor = 0;
     for (const struct array *array; (array = map_next(&core->arrays, &cursor));) {
         Wafer__ArrayFailures failures = array_failures(array);
-        if (failures.count || failures.has_started)
+        if (!array_failures_are_empty(&failures))
             EMIT(array_failures, &failures);
     }
     cursor = 0;
@@ -216,7 +216,7 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         struct array *array = map_get(&core->arrays, item->array_failures->array);
         if (!array)
             return diag_fail(diag, -EBADMSG, "the snapshot counts the failures of an unknown array");
-        array_set_failures(core, array, item->array_failures->count, item->array_failures->has_started);
+        array_set_failures(core, array, item->array_failures);
     }
     if (item->dataset)
         dataset_change(core, item->dataset);

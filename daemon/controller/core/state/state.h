@@ -104,6 +104,7 @@ struct array {
     struct ration *ration;     /* while starts are foretold: rations.h */
     uint32_t failures;         /* counted only with max_fails or mail: job/array_limit.h */
     bool has_started;          /* likewise, only if it sends mail as a whole */
+    uint32_t events;           /* likewise: a bit for each Record.array_event */
     uint32_t retrying;         /* tasks that wait after a failed attempt */
 };
 
