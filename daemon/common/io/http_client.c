@@ -183,6 +183,7 @@ static void set_envelope(struct http_client *client, const struct smtp_envelope 
     client->recipients = envelope->to ? curl_slist_append(NULL, envelope->to) : NULL;
     curl_easy_setopt(easy, CURLOPT_MAIL_FROM, envelope->from);
     curl_easy_setopt(easy, CURLOPT_MAIL_RCPT, client->recipients);
+    curl_easy_setopt(easy, CURLOPT_SERVER_RESPONSE_TIMEOUT, envelope->reply_timeout_s);
     curl_easy_setopt(easy, CURLOPT_USE_SSL,
                      (long)(envelope->requires_tls ? CURLUSESSL_ALL : CURLUSESSL_TRY));
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, (long)envelope->requires_tls);

@@ -19,7 +19,8 @@ struct http_client;
 
 struct smtp_envelope {
     const char *from;
-    const char *to;    /* NULL: the request is the command in `method` */
+    const char *to;       /* NULL: the request is the command in `method` */
+    long reply_timeout_s; /* for each reply of the server */
     bool requires_tls; /* with a verified certificate; otherwise any TLS is used if it is offered */
 };
 

@@ -17,6 +17,7 @@
 #include "net/channel.h"
 #include "notify/smtp.h"
 #include "remote/enrolment.h"
+#include "services/mailer.h"
 #include "standby/members.h"
 #include "vault/encryption.h"
 #include "vault/store/checkpoint_store.h"
@@ -137,16 +138,47 @@ static void add_finding(Wafer__Doctor *doctor, const char *name, int r, const st
     doctor->healthy &= r >= 0;
 }
 
+static void add_warning(Wafer__Doctor *doctor, const char *name, const struct diag *diag,
+                        const char *remedy)
+{
+    add_finding(doctor, name, 0, diag, NULL);
+    Wafer__Finding *finding = doctor->items[doctor->n_items - 1];
+    finding->verdict = WAFER__FINDING__VERDICT__WARN;
+    finding->remedy = text_copy(remedy);
+}
+
+/* A probe sends no mail, so only the newest mail shows whether the server takes one. Its refusal
+ * may be due to one user's address, so that is only a warning. */
 static void test_mail(struct self_check *check, Wafer__Doctor *doctor)
 {
-    struct diag diag;
+    static const char remedy[] =
+        "check mail.server, the login and mail.ca_file; see waferd.yaml(5)";
+    struct diag probe, failure, diag;
 
     pthread_mutex_lock(&results_mutex);
     owned(smtp_server_free) struct smtp_server *server = smtp_server_copy(check->mail);
     pthread_mutex_unlock(&results_mutex);
-    if (server)
-        add_finding(doctor, "mail", smtp_probe(server, &diag), &diag,
-                    "check mail.server, the login and mail.ca_file; see waferd.yaml(5)");
+    if (!server)
+        return;
+    int r = smtp_probe(server, &probe);
+    if (r < 0 && r != -EAGAIN) {
+        add_finding(doctor, "mail", r, &probe, remedy);
+        return;
+    }
+    if (r < 0)
+        add_warning(doctor, "mail", &probe, remedy);
+    enum mail_outcome newest = mailer_newest_outcome(server, &failure);
+    if (newest == MAIL_NOT_ACCEPTED) {
+        diag_fail(&diag, 0, "the newest mail was not accepted: %s", failure.text);
+        add_warning(doctor, "mail", &diag,
+                    "unless the recipient's address was wrong, ask the server's administrator to "
+                    "accept mail from this host");
+    } else if (r >= 0) {
+        diag_fail(&diag, 0, "%s; %s", probe.text,
+                  newest == MAIL_ACCEPTED ? "the newest mail was accepted"
+                                          : "it has sent no mail there since it started");
+        add_finding(doctor, "mail", 0, &diag, NULL);
+    }
 }
 
 /* `is_asked`: also look for the objects of every job, and test the mail server. Those faults are

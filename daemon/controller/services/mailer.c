@@ -1,6 +1,7 @@
 #include "services/mailer.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <string.h>
 #include <time.h>
 
@@ -20,6 +21,37 @@ struct mail {
     int error; /* of the preparation, and then of the sending */
     struct diag diag;
 };
+
+/* The newest try to send a mail. */
+static struct {
+    pthread_mutex_t mutex;
+    uint64_t server; /* the hash of its address */
+    enum mail_outcome outcome;
+    struct diag failure;
+} newest = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+static uint64_t key_of(const struct smtp_server *server)
+{
+    return hash64(smtp_server_address(server), strlen(smtp_server_address(server)));
+}
+
+static void note_outcome(const struct mail *mail)
+{
+    pthread_mutex_lock(&newest.mutex);
+    newest.server = key_of(mail->server);
+    newest.outcome = mail->error < 0 ? MAIL_NOT_ACCEPTED : MAIL_ACCEPTED;
+    newest.failure = mail->diag;
+    pthread_mutex_unlock(&newest.mutex);
+}
+
+enum mail_outcome mailer_newest_outcome(const struct smtp_server *server, struct diag *ret_failure)
+{
+    pthread_mutex_lock(&newest.mutex);
+    enum mail_outcome outcome = newest.server == key_of(server) ? newest.outcome : MAIL_UNTRIED;
+    *ret_failure = newest.failure;
+    pthread_mutex_unlock(&newest.mutex);
+    return outcome;
+}
 
 static void count_task(void *userdata, const Wafer__Job *view, const Wafer__JobState *state)
 {
@@ -83,8 +115,10 @@ static void run(struct task *task)
 {
     struct mail *mail = CONTAINER_OF(task, struct mail, task);
 
-    if (mail->error >= 0)
-        mail->error = smtp_send(mail->server, mail->to, mail->message, &mail->diag);
+    if (mail->error < 0)
+        return;
+    mail->error = smtp_send(mail->server, mail->to, mail->message, &mail->diag);
+    note_outcome(mail);
 }
 
 static void drop(struct task *task)
