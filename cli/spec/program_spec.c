@@ -152,12 +152,14 @@ static bool has_secret(const Wafer__Program *program, const char *name)
 static void apply_mail_flags(const struct command *command, Wafer__Program *program)
 {
     struct flag_values types = command_values(command, FLAG_MAIL_TYPE);
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+    char *list = NULL;
 
-    for (size_t i = 0; i < types.count; i++)
-        buffer_format(&list, "%s%s", i ? "," : "", types.items[i]);
-    if (types.count)
-        program_set_variable(program, MAIL_TYPE_VARIABLE, buffer_text(&list));
+    for (size_t i = 0; i < types.count; i++) {
+        owned(free) char *earlier = list;
+        list = mail_types_join(earlier, types.items[i]);
+    }
+    if (list)
+        program_set_variable(program, MAIL_TYPE_VARIABLE, list);
     if (command_has(command, FLAG_MAIL_USER))
         program_set_variable(program, MAIL_USER_VARIABLE,
                              text_copy(command->values[FLAG_MAIL_USER]));

@@ -15,6 +15,7 @@ check_PROGRAMS += tests/e2e/replayed
 tests_e2e_replayed_LDADD = $(CORE_LIBS)
 dist_check_SCRIPTS += tests/e2e/mail.sh
 dist_check_SCRIPTS += tests/e2e/former_members.sh
+dist_check_SCRIPTS += tests/e2e/mail_holds.sh
 EXTRA_DIST += tests/peers/exim.sh tests/peers/ports.sh tests/e2e/lib.sh tests/e2e/soak.sh
 
 # To preload into a process whose calls are to fail.

@@ -2,6 +2,8 @@
 # It takes mail only after STARTTLS and a login as waferd with $exim_password.
 # It refuses gone@ permanently, and busy@ for as long as $exim/busy exists.
 # With $exim/plain it offers no STARTTLS, and with $exim/open it needs no login. A test sets $exim_package before it changes HOME.
+# With $exim/strict it requires a full name in EHLO, and with $exim/no_login it offers no login. With $exim/closed it refuses
+# every recipient, and with $exim/hostile every connection. With $exim/slow it greets after 12 s, and accepts a message after 35 s.
 # shellcheck shell=sh disable=SC1091,SC2154 # the test has $folder and $top_srcdir
 . "$top_srcdir/tests/peers/ports.sh"
 exim_wrapper='' # a command that enters the server's network namespace
@@ -34,9 +36,30 @@ tls_certificate = $exim/server.pem
 tls_privatekey = $exim/server.key
 tls_advertise_hosts = \${if exists{$exim/plain}{}{*}}
 tls_dhparam = none
+auth_advertise_hosts = \${if exists{$exim/no_login}{}{*}}
+acl_smtp_connect = clients
+acl_smtp_helo = greetings
 acl_smtp_rcpt = recipients
+acl_smtp_data = messages
 begin acl
+clients:
+  deny condition = \${if exists{$exim/hostile}}
+       message = go away
+  warn condition = \${if exists{$exim/slow}}
+       delay = 12s
+  accept
+greetings:
+  deny condition = \${if exists{$exim/strict}}
+       !condition = \${if match{\$sender_helo_name}{[.]}}
+       message = 504 need a fully qualified host name
+  accept
+messages:
+  warn condition = \${if exists{$exim/slow}}
+       delay = 35s
+  accept
 recipients:
+  deny condition = \${if exists{$exim/closed}}
+       message = relay not permitted
   deny !authenticated = *
        !condition = \${if exists{$exim/open}}
        message = 530 log in first

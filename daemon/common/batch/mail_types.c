@@ -1,5 +1,6 @@
 #include "batch/mail_types.h"
 
+#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 
@@ -21,6 +22,23 @@ static const struct {
     { "ALL", MAIL_BEGIN | MAIL_END | MAIL_FAIL | MAIL_REQUEUE | MAIL_INVALID_DEPEND },
 };
 
+static bool has_none(const char *list)
+{
+    owned(free) char *words = text_copy(list);
+
+    for (char *rest = words, *word; (word = strsep(&rest, ", "));)
+        if (strcasecmp(word, "NONE") == 0)
+            return true;
+    return false;
+}
+
+char *mail_types_join(const char *earlier, const char *list)
+{
+    if (!earlier || !*earlier || has_none(earlier))
+        return text_copy(list);
+    return has_none(list) ? text_copy(earlier) : text_format("%s,%s", earlier, list);
+}
+
 unsigned mail_types_parse(const char *list, struct strings *ret_unsupported)
 {
     owned(free) char *words = text_copy(list);
@@ -35,5 +53,5 @@ unsigned mail_types_parse(const char *list, struct strings *ret_unsupported)
         else if (*word && ret_unsupported)
             strings_add(ret_unsupported, text_copy(word));
     }
-    return types;
+    return has_none(list) ? 0 : types;
 }

@@ -21,7 +21,10 @@ enum mail_type {
 };
 
 /* The set for a list such as "END,FAIL", in either case. `list` may be NULL. Each other word is
- * appended to `ret_unsupported`, unless that is NULL. */
+ * appended to `ret_unsupported`, unless that is NULL. As in Slurm, a list with NONE is empty. */
 unsigned mail_types_parse(const char *list, struct strings *ret_unsupported);
+/* The list after a further --mail-type. As in Slurm, NONE empties only the list that it is in.
+ * `earlier` may be NULL. The caller frees the result. */
+char *mail_types_join(const char *earlier, const char *list);
 
 #endif

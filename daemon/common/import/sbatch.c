@@ -123,10 +123,9 @@ static bool as_mail_option(struct script *script, const char *name, const char *
 /* As in Slurm, each --mail-type adds to the earlier ones. */
 static bool as_mail_type(struct script *script, const char *name, const char *value)
 {
-    size_t length = strlen(script->mail_types);
+    owned(free) char *list = mail_types_join(script->mail_types, value);
 
-    snprintf(script->mail_types + length, sizeof(script->mail_types) - length, "%s%s",
-             length ? "," : "", value);
+    snprintf(script->mail_types, sizeof(script->mail_types), "%s", list);
     return as_mail_option(script, name, script->mail_types);
 }
 
