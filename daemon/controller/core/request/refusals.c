@@ -205,6 +205,25 @@ static char *full_text(const struct proposal *proposal, const struct violation *
                        counts_running ? "ended" : "started");
 }
 
+/* A quota also binds administrators, so extending one job needs a higher quota. */
+static char *extension_hint(const struct request *request, const struct violation *violation)
+{
+    const struct quota_terms *quota = &violation->quota;
+    bool is_extension = violation->rule == RULE_MAX_LIMIT &&
+                        request->message->body_case == WAFER__REQUEST__BODY_UPDATE;
+
+    if (!is_extension || quota->limits.only.text) /* only the file can change a selective rule */
+        return NULL;
+    const Wafer__UserState *user = core_user(request->core, quota->uid);
+    owned(free) char *target = quota->kind == QUOTA_PROJECT ? text_format("project:%s", quota->name)
+                               : quota->kind == QUOTA_QUEUE ? text_format("queue:%s", quota->name)
+                               : user                       ? text_format("user:%s", user->name)
+                                      : text_format("user:%u", (unsigned)quota->uid);
+    return text_format(HINT "an administrator can first raise that maximum with "
+                            "'wafer quota set %s --set max_limit=TIME'",
+                       target);
+}
+
 static void refuse_quota(struct request *request, const struct proposal *proposal,
                          const struct violation *violation)
 {
@@ -223,9 +242,11 @@ static void refuse_quota(struct request *request, const struct proposal *proposa
     owned(free) char *rule =
         is_selective ? text_format("quotas[%u] of ", quota->limits.rule) : NULL;
     owned(free) char *text = limit_text(violation, whose, &field);
+    owned(free) char *hint = extension_hint(request, violation);
     refuse(request, id_of(proposal), "E_QUOTA", EX_DATAERR, field,
-           text_format("%s (%sscheduling.yaml, serial %" PRIu64 "%s)", text, rule ?: "",
-                       request->core->quota_serial, is_by_hand ? ", overridden manually" : ""));
+           text_format("%s (%sscheduling.yaml, serial %" PRIu64 "%s)%s", text, rule ?: "",
+                       request->core->quota_serial, is_by_hand ? ", overridden manually" : "",
+                       hint ?: ""));
 }
 
 void refuse_violation(struct request *request, const struct proposal *proposal,
