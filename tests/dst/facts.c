@@ -70,11 +70,11 @@ bool controller_request(struct world *world, unsigned client, const Wafer__Reque
     gid_t groups[PROJECTS + 1];
 
     if (world->settings.has_teams) {
-        input.request.subject.groups = groups;
-        input.request.subject.group_count = teams_groups(world, asker->uid, groups);
         if (world->teams.directory == DIRECTORY_UP) /* the shell looks up each new client */
             core_confirm_groups(world->controller.core, asker->uid, groups,
-                                input.request.subject.group_count);
+                                teams_groups(world, asker->uid, groups));
+        input.request.subject.groups = groups;
+        input.request.subject.group_count = teams_session_groups(world, asker->uid, groups);
     }
     /* The one job of a request that history may know. */
     switch (request->body_case) {

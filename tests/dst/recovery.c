@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "controller.h"
 #include "core/check.h"
+#include "teams.h"
 
 /* ---- the end ---- */
 
@@ -187,6 +188,7 @@ void controller_reload(struct world *world)
         return;
     site_set_rules(world, controller->core);
     site_set_rules(world, controller->shadow);
+    teams_look_up(world);
 }
 
 void controller_start(struct world *world)
@@ -210,6 +212,7 @@ void controller_start(struct world *world)
     if (changed < count)
         retell(world, &controller->history);
     controller->lost = false;
+    teams_look_up(world);
     world_trace(world, "the controller starts at record %zu", count);
     if (world->story)
         story_restart(world->story, world_cluster_us(world), world->ahead_us, count);

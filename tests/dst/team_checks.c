@@ -116,7 +116,10 @@ static void check_request(struct world *world, const Wafer__Record *record,
 
     require(world, record->uid == job.uid || is_administrator, record->job,
             "is changed by a user who may not change it");
-    if (enters || (grows && record->uid == job.uid))
+    /* An old session counts for a job without a dataset. */
+    bool needs_membership =
+        !teams_has_old_session(world, job.uid) || (spec->data && spec->data->n_inputs);
+    if (needs_membership && (enters || (grows && record->uid == job.uid)))
         require(world, teams_is_member(world, job.uid, job.project), record->job,
                 "gets more from a project that its owner has left");
     for (size_t i = 0; i < quotas.count; i++)
@@ -147,7 +150,9 @@ static void check_service(struct world *world, const Wafer__Record *record)
     bool has_failed = record->text && strstr(record->text, " failed: ");
     if (has_failed || revision->replicas <= replicas_before(&world->controller, service->number))
         return;
-    require(world, record->uid != job.uid || teams_is_member(world, job.uid, job.project),
+    require(world,
+            record->uid != job.uid || teams_has_old_session(world, job.uid) ||
+                teams_is_member(world, job.uid, job.project),
             revision->job->id, "gets more replicas in a project that its owner has left");
     /* During an update, the replicas that a rollback wants may still exist. */
     for (size_t i = 0; i < quotas.count && revision->replicas > service->n_replicas; i++) {
@@ -204,6 +209,12 @@ static bool was_moved(const struct controller *controller, uint64_t job)
     return false;
 }
 
+/* Whether a lookup has shown the members, also if the controller has restarted since. */
+static bool knows_members(const struct world *world)
+{
+    return !teams_is_blind(world) || world->teams.is_stored;
+}
+
 static void check_start(struct world *world, const struct ledger_job *job)
 {
     const Wafer__JobState *state = job->state;
@@ -211,7 +222,9 @@ static void check_start(struct world *world, const struct ledger_job *job)
     const struct ledger_job *parent =
         is_first_use ? ledger_job(&world->controller.ledger, state->origin->job) : NULL;
 
-    if (teams_is_blind(world))
+    if (derives_from(&world->controller.ledger, job, NULL)
+            ? !knows_members(world)
+            : teams_is_blind(world) || teams_has_old_session(world, state->uid))
         return;
     require(world, teams_is_member(world, state->uid, job->terms->project), job->id,
             "starts in a project that its owner has left");
@@ -230,9 +243,10 @@ void teams_check_step(struct world *world)
     for (const struct ledger_job *job; (job = map_next(&ledger->jobs, &cursor));) {
         bool runs = !job->ended && job->state->n_systems &&
                     job->state->state != WAFER__JOB__STATE__STOPPING;
-        if (runs && !teams_is_member(world, job->state->uid, job->terms->project))
+        bool may_start = !job->ended && job->state->state == WAFER__JOB__STATE__PENDING;
+        if ((runs || may_start) && !teams_is_member(world, job->state->uid, job->terms->project))
             require(world, !derives_from(ledger, job, NULL), job->id,
-                    "runs on registered data, although its owner has left the project");
+                    "may run on registered data, although its owner has left the project");
     }
 }
 
@@ -253,7 +267,8 @@ static bool has_every_right(const struct world *world, const struct ledger_job *
                                            was_moved(&world->controller, parent->job)
                                      : job->terms->resume != NULL;
 
-    return !has_foreign_parent && teams_is_member(world, job->state->uid, job->terms->project);
+    return !has_foreign_parent && !teams_is_open(world, job->terms->project) &&
+           teams_is_member(world, job->state->uid, job->terms->project);
 }
 
 static void check_hold(struct world *world, const Wafer__Record *record,
@@ -262,15 +277,21 @@ static void check_hold(struct world *world, const Wafer__Record *record,
     bool was_held = is_held_for_access(job->state);
     bool is_automatic = record->kind == WAFER__RECORD_KIND__JOB_RELEASED && !record->has_uid;
     bool lacks_account = world->teams.directory == DIRECTORY_LACKS_USERS;
+    bool finds_accounts =
+        world->teams.directory == DIRECTORY_UP || world->teams.directory == DIRECTORY_LACKS_GROUPS;
 
     if (!was_held && is_held_for_access(record->job_state) && !record->has_spec)
         require(world, lacks_account || !has_every_right(world, job), job->id,
                 "is held although its owner has every right");
     if (is_automatic)
         require(world,
-                was_held && world->teams.directory == DIRECTORY_UP &&
+                was_held && finds_accounts &&
                     teams_is_member(world, job->state->uid, job->terms->project),
                 job->id, "is released automatically, although no lookup confirms its rights");
+    /* While its project is open, a job can be held only because of its parent. */
+    if (is_automatic && !job->terms->resume && !was_moved(&world->controller, job->id))
+        require(world, !job->state->uid || !teams_is_open(world, job->terms->project), job->id,
+                "is released automatically, because its project's binding was deleted");
 }
 
 void teams_check_lookup(struct world *world)

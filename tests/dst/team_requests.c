@@ -323,6 +323,20 @@ static void complete_job(struct world *world, Wafer__JobSpec *spec)
     spec->begin->us = world_cluster_us(world) + world_while(world, 0, 2 * SECOND_US);
 }
 
+/* A job of this user that has a dataset and is held for lost access, or 0. */
+static uint64_t job_without_access(const struct world *world, uid_t uid)
+{
+    const struct ledger *ledger = &world->controller.ledger;
+
+    for (uint64_t id = ledger->last_job; id > 0; id--) {
+        const struct ledger_job *job = ledger_job(ledger, id);
+        if (job && !job->ended && job->state->uid == uid &&
+            job->state->hold == WAFER__HOLD__FOR_ACCESS && job->terms->data)
+            return id;
+    }
+    return 0;
+}
+
 Wafer__Request *teams_make_request(struct world *world, struct client *client)
 {
     size_t registered = durable_datasets(&world->controller), kind = 0;
@@ -332,6 +346,13 @@ Wafer__Request *teams_make_request(struct world *world, struct client *client)
         return request_new(world, client->uid, "dataset_register", datasets[registered]);
     if (client->uid)
         client->uid = (uid_t)(FIRST_MEMBER + draw(world, 0, MEMBERS - 1));
+    bool tries_held_job = teams_has_old_session(world, client->uid) || teams_is_blind(world);
+    uint64_t held =
+        tries_held_job && world_one_in(world, 3) ? job_without_access(world, client->uid) : 0;
+    if (held) {
+        owned(free) char *keys = text_format("target: {job: %" PRIu64 "}, from: auto", held);
+        return request_new(world, client->uid, "resume", keys);
+    }
     if (teams_is_blind(world)) {
         owned(free) char *target = make_target(world, client->uid);
         return request_new(world, client->uid, "release", target);

@@ -13,13 +13,15 @@
     " {name: engineer, clearance: confidential,"                                                   \
     "  own: [show, read, hold, release, cancel, requeue, resume, update]},"                        \
     " {name: member, clearance: confidential, own: [submit], project: [show, read]},"              \
+    " {name: guest, clearance: confidential, own: [submit]},"                                      \
     " {name: leader, project: [hold, release, cancel, requeue, update]},"                          \
     " {name: admin, clearance: restricted, all: [submit, urgent, show, read, hold, release, "      \
     "cancel,"                                                                                      \
     "  requeue, resume, update, systems, operate, queues, reserve]}],"                             \
-    "bindings: [{role: engineer, everyone: true}, {role: admin, uids: [0]},"                       \
-    " {role: leader, uids: [1003], projects: [a]}, {role: member, gids: [%u], projects: [a]},"     \
-    " {role: member, gids: [%u], projects: [b]}, {role: member, gids: [%u], projects: [c]}]}"
+    "bindings: [{role: engineer, everyone: true}, {role: guest, everyone: true},"                  \
+    " {role: admin, uids: [0]}, {role: leader, uids: [1003], projects: [a]}%s]}"
+
+enum { DELETED_GROUP = 98, WRONG_GROUP = 99 };
 
 void *teams_parse(const ProtobufCMessageDescriptor *type, const char *yaml)
 {
@@ -50,11 +52,28 @@ static gid_t group_of(const struct world *world, unsigned project)
     return project + (world->teams.has_new_gids ? 11 : 1);
 }
 
+/* In half of the worlds, each project's binding also names a group that nobody can look up. */
+static bool binds_deleted_group(const struct world *world)
+{
+    return world->seed % 2;
+}
+
+bool teams_has_old_session(const struct world *world, uid_t uid)
+{
+    return uid == OLD_SESSION_USER && world->seed / 2 % 2;
+}
+
+bool teams_is_open(const struct world *world, const char *project)
+{
+    return *project == 'c' && world->teams.is_open && !world->controller.relaxed;
+}
+
 bool teams_is_member(const struct world *world, uid_t uid, const char *project)
 {
     unsigned number = (unsigned)(*project - 'a');
 
-    return uid < FIRST_MEMBER || (is_in_project(world, uid, number) && !has_typo(world, number));
+    return uid < FIRST_MEMBER || teams_is_open(world, project) ||
+           (is_in_project(world, uid, number) && !has_typo(world, number));
 }
 
 bool teams_is_blind(const struct world *world)
@@ -71,6 +90,15 @@ size_t teams_groups(const struct world *world, uid_t uid, gid_t ret[static PROJE
     for (unsigned project = 0; project < PROJECTS; project++)
         if (is_in_project(world, uid, project))
             ret[count++] = group_of(world, project);
+    return count;
+}
+
+size_t teams_session_groups(struct world *world, uid_t uid, gid_t ret[static PROJECTS + 1])
+{
+    bool is_old = teams_has_old_session(world, uid) && world_one_in(world, 2);
+    size_t count = teams_groups(world, is_old ? 0 : uid, ret); /* root is in every group */
+
+    ret[0] = uid;
     return count;
 }
 
@@ -102,15 +130,22 @@ struct quota_rules teams_quotas(const struct world *world)
 
 static void look_up(const struct world *world, struct core *core)
 {
-    bool is_up = world->teams.directory == DIRECTORY_UP;
-    size_t missing = world->teams.directory == DIRECTORY_LACKS_ALL ? PROJECTS : 0;
+    bool has_groups =
+        world->teams.directory == DIRECTORY_UP || world->teams.directory == DIRECTORY_LACKS_USERS;
     gid_t groups[PROJECTS + 1];
+    size_t missing = 0;
 
-    for (unsigned project = 0; project < PROJECTS; project++)
-        groups[project] = group_of(world, project);
+    for (unsigned project = 0; project < PROJECTS && !has_groups; project++)
+        groups[missing++] = group_of(world, project);
+    if (binds_deleted_group(world))
+        groups[missing++] = DELETED_GROUP;
     core_set_missing_groups(core, groups, missing);
-    for (uid_t uid = FIRST_MEMBER; uid < FIRST_MEMBER + MEMBERS; uid++)
-        core_set_groups(core, uid, groups, is_up ? teams_groups(world, uid, groups) : 0);
+    for (uid_t uid = FIRST_MEMBER; uid < FIRST_MEMBER + MEMBERS; uid++) {
+        size_t count = teams_groups(world, uid, groups);
+        if (world->teams.directory != DIRECTORY_UP) /* a local account keeps its primary group */
+            count = world->teams.directory == DIRECTORY_LACKS_GROUPS;
+        core_set_groups(core, uid, groups, count);
+    }
 }
 
 static void set_quotas(const struct world *world, struct core *core)
@@ -122,11 +157,17 @@ static void set_quotas(const struct world *world, struct core *core)
 
 static void set_roles(const struct world *world, struct core *core)
 {
-    gid_t gids[PROJECTS];
+    owned(buffer_done) struct buffer members = BUFFER_EMPTY;
 
-    for (unsigned project = 0; project < PROJECTS; project++)
-        gids[project] = has_typo(world, project) ? 99 : group_of(world, project);
-    owned(free) char *text = text_format(ROLES, gids[0], gids[1], gids[2]);
+    for (unsigned project = 0; project < PROJECTS; project++) {
+        const char name[] = { (char)('a' + project), '\0' };
+        gid_t gid = has_typo(world, project) ? WRONG_GROUP : group_of(world, project);
+        if (!teams_is_open(world, name))
+            buffer_format(&members, ", {role: member, gids: [%u, %u], projects: [%s]}", gid,
+                          binds_deleted_group(world) ? DELETED_GROUP : gid, name);
+    }
+    owned(free) char *bindings = buffer_text(&members);
+    owned(free) char *text = text_format(ROLES, bindings);
     Wafer__Roles *file = teams_parse(&wafer__roles__descriptor, text);
     core_set_access(core, access_new(file));
     wafer__roles__free_unpacked(file, NULL);
@@ -137,7 +178,6 @@ void teams_set_rules(const struct world *world, struct core *core)
     set_roles(world, core);
     core_set_gateway(core, "http://gateway");
     set_quotas(world, core);
-    look_up(world, core);
 }
 
 static void tell(struct world *world, void (*set)(const struct world *world, struct core *core))
@@ -148,6 +188,12 @@ static void tell(struct world *world, void (*set)(const struct world *world, str
     set(world, world->controller.shadow);
 }
 
+void teams_look_up(struct world *world)
+{
+    if (world->settings.has_teams)
+        tell(world, look_up);
+}
+
 static void tell_lookup(struct world *world)
 {
     world->teams.lacks_lookup = false;
@@ -155,6 +201,7 @@ static void tell_lookup(struct world *world)
     tell(world, look_up);
     if (world->controller.core)
         controller_timer(world);
+    world->teams.lookup_count = world->controller.count;
     if (world->controller.core && world->teams.directory == DIRECTORY_UP)
         teams_check_lookup(world);
 }
@@ -174,13 +221,15 @@ static void route(struct core *core)
 
 static void reload_roles(struct world *world)
 {
-    if (world->teams.typo || world_one_in(world, 3))
+    if (world->teams.is_open || (!world->teams.typo && world_one_in(world, 3)))
+        world->teams.is_open = !world->teams.is_open;
+    else if (world->teams.typo || world_one_in(world, 3))
         world->teams.typo = world->teams.typo ? 0 : 1 + (unsigned)world_below(world, PROJECTS);
     else
         world->teams.has_new_gids = !world->teams.has_new_gids;
     world->teams.lacks_lookup = true;
-    world_trace(world, "reload: typo %u, new gids %d", world->teams.typo,
-                world->teams.has_new_gids);
+    world_trace(world, "reload: typo %u, new gids %d, c is open %d", world->teams.typo,
+                world->teams.has_new_gids, world->teams.is_open);
     tell(world, set_roles);
     if (world->controller.core)
         controller_timer(world);
@@ -195,6 +244,23 @@ static void change_members_and_quotas(struct world *world)
     world_trace(world, "absences %03o, strict quotas %d", world->teams.absences,
                 world->teams.is_strict);
     tell(world, set_quotas);
+    tell_lookup(world);
+}
+
+/* The controller cannot know of a change that it has missed, so a partial outage needs a stored
+ * lookup. */
+static void begin_outage(struct world *world)
+{
+    const struct controller *controller = &world->controller;
+
+    world->teams.is_stored = controller->core && world->teams.lookup_life == controller->life &&
+                             controller->durable >= world->teams.lookup_count;
+    if (world->teams.is_stored && world_one_in(world, 3))
+        world->teams.directory = DIRECTORY_LACKS_GROUPS;
+    else
+        world->teams.directory =
+            world_one_in(world, 2) ? DIRECTORY_LACKS_USERS : DIRECTORY_LACKS_ALL;
+    world_trace(world, "the directory is down (%d)", world->teams.directory);
     tell_lookup(world);
 }
 
@@ -213,13 +279,10 @@ void teams_change(struct world *world)
         tell_lookup(world);
     } else if (is_unsettled || world->calm || !world_one_in(world, 12)) {
         return;
-    } else if (world_one_in(world, world->teams.typo ? 2 : 6)) {
+    } else if (world_one_in(world, world->teams.typo || world->teams.is_open ? 2 : 5)) {
         reload_roles(world);
-    } else if (world_one_in(world, 6)) {
-        world->teams.directory =
-            world_one_in(world, 2) ? DIRECTORY_LACKS_USERS : DIRECTORY_LACKS_ALL;
-        world_trace(world, "the directory is down (%d)", world->teams.directory);
-        tell_lookup(world);
+    } else if (!world->teams.is_open && world_one_in(world, 5)) {
+        begin_outage(world);
     } else {
         change_members_and_quotas(world);
     }

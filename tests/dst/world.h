@@ -289,7 +289,10 @@ struct world {
     struct {
         unsigned absences; /* a bit for each user and project: the user is not a member */
         bool is_strict;    /* the quotas are lowered */
-        enum { DIRECTORY_UP, DIRECTORY_LACKS_USERS, DIRECTORY_LACKS_ALL } directory;
+        enum { DIRECTORY_UP, DIRECTORY_LACKS_USERS, DIRECTORY_LACKS_ALL, DIRECTORY_LACKS_GROUPS } directory;
+        size_t lookup_count;  /* the controller's records after the last lookup */
+        bool is_stored;       /* the last lookup before this outage was durable */
+        bool is_open;         /* the only binding of project c is deleted */
         uint64_t lookup_life; /* of the controller, at the last lookup that it was told of */
         bool has_new_gids; /* each project's group has been replaced */
         unsigned typo;     /* 1 + the project whose binding names a wrong group; or 0 */
