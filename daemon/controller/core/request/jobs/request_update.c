@@ -454,9 +454,11 @@ static void update(struct request *request, struct job *job, const struct change
         used.approved_as = approved_as = approved_as_job(change->packed, job);
         next.used = &used;
     }
-    /* What `resume --systems` said gives way to what the spec says now. */
+    /* What `resume --systems` or `--pool` said gives way to what the spec says now. */
     if (change->other_count)
         UNSET(&next, systems_count);
+    if (strcmp(change->terms.queue, job->spec->terms.queue) != 0)
+        next.queue = NULL;
     if (change->other_count && next.used) {
         SET(&used, accepted_epoch, next.epoch);
         next.used = &used;
