@@ -45,6 +45,7 @@ struct agent *agent_new(const struct agent_config *config)
                                              .filler_bytes = config->filler_bytes,
                                              .progress_us = config->progress_us,
                                              .samples = config->samples,
+                                             .first_recorded_job = config->first_recorded_job,
                                              .cache = &agent->cache };
     for (size_t i = 0; i < config->pool_count; i++) {
         const struct agent_pool *pool = &config->pools[i];

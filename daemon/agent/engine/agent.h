@@ -60,6 +60,7 @@ struct agent_config {
     uint64_t unsupported;    /* capabilities that this host lacks: model/job/capability.h */
     uint32_t cpus; /* that programs may use together; 0: neither this nor the next counts */
     uint64_t memory_bytes;
+    uint64_t first_recorded_job; /* jobs from this ID on come from a trace; 0: none does */
 };
 
 struct agent *agent_new(const struct agent_config *config);

@@ -47,6 +47,12 @@ struct total_phases total_phases(const struct setup *setup)
     };
 }
 
+struct total_phases total_recorded_phases(const Wafer__Platform *platform)
+{
+    return total_phases(&(struct setup){
+        .machine.platform = platform, .systems = 1, .model.parameters = 1e9, .trainable = 1e9 });
+}
+
 double total_evaluation_s(const Wafer__Platform *platform, uint64_t every, uint64_t steps,
                           double step_s)
 {

@@ -22,6 +22,9 @@ struct total_phases {
     double save_s, stall_s; /* a checkpoint, and the part of it in which no step runs */
 };
 struct total_phases total_phases(const struct setup *setup);
+/* A trace does not give the size of a job's state, so this assumes a billion parameters on each
+ * system. */
+struct total_phases total_recorded_phases(const Wafer__Platform *platform);
 
 /* One evaluation, in a run of `steps` steps that has one after `every` steps. */
 double total_evaluation_s(const Wafer__Platform *platform, uint64_t every, uint64_t steps,

@@ -274,7 +274,8 @@ static void start_agent(struct virtual_site *site, struct virtual_host *host)
                                                     .pools = host->pool,
                                                     .pool_count = 1,
                                                     .seed = site->config.seed,
-                                                    .progress_us = site->config.progress_us });
+                                                    .progress_us = site->config.progress_us,
+                                                    .first_recorded_job = site->config.first_recorded_job });
     host->must_restart = false;
     lease_grant(&host->lease, site->config.lease_us);
     connect_host(site, host);
@@ -440,9 +441,15 @@ int64_t virtual_site_now_us(const struct virtual_site *site)
 
 Wafer__Response *virtual_site_ask(struct virtual_site *site, const Wafer__Request *request)
 {
+    return virtual_site_ask_as(site, site->config.uid, request);
+}
+
+Wafer__Response *virtual_site_ask_as(struct virtual_site *site, uid_t uid,
+                                     const Wafer__Request *request)
+{
     struct input input = { .type = INPUT_REQUEST, .request = { .client = 1, .message = request } };
 
-    input.request.subject.uid = site->config.uid;
+    input.request.subject.uid = uid;
     step(site, &input);
     return TAKE(site->reply);
 }

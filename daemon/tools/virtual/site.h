@@ -25,6 +25,7 @@ struct virtual_config {             /* the site borrows all of it */
     int64_t lease_us;          /* as in the core */
     int64_t progress_us;       /* between the progress messages of a job within one phase */
     bool sends_all_heartbeats; /* to test that the result is the same */
+    uint64_t first_recorded_job; /* as in engine/agent.h */
     void (*on_record)(void *userdata, const Wafer__Record *record);
     void *userdata;
 };
@@ -37,6 +38,9 @@ struct virtual_site *virtual_site_free(struct virtual_site *site); /* always NUL
 
 /* The core's reply, or NULL if it needs the history for that. The caller frees it. */
 Wafer__Response *virtual_site_ask(struct virtual_site *site, const Wafer__Request *request);
+/* The same, for a request of another user. */
+Wafer__Response *virtual_site_ask_as(struct virtual_site *site, uid_t uid,
+                                     const Wafer__Request *request);
 
 /* Unlike a request, this also reaches a host that is cut off. It checks nothing. */
 void virtual_site_inject(struct virtual_site *site, const Wafer__SystemFaultRequest *fault);

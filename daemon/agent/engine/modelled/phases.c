@@ -36,3 +36,15 @@ void phases_init(struct phases *phases, const struct setup *setup, uint64_t seed
     phases->stall_us = whole_us(1e6 * sized.stall_s);
     phases->cleanup_us = whole_us((double)file->cleanup->us);
 }
+
+void phases_init_recorded(struct phases *phases, const Wafer__Platform *platform, bool is_restart)
+{
+    *phases = (struct phases){
+        .start_us = is_restart ? whole_us(1e6 * total_recorded_phases(platform).restart_s) : 0
+    };
+}
+
+void phases_stop_recorded(struct phases *phases, const Wafer__Platform *platform)
+{
+    phases->save_us = phases->stall_us = whole_us(1e6 * total_recorded_phases(platform).save_s);
+}

@@ -44,6 +44,16 @@ static void plan(struct run *run)
     cadence_init(&run->cadence, run->spec->checkpoint);
 }
 
+/* A recorded job has no model, and nobody reads its log or its digest. */
+static void plan_recorded(struct run *run)
+{
+    phases_init_recorded(&run->phases, run->platform, run->attempt > 1);
+    run->nominal = run->rate = (struct rate){ .step_ns = RECORDED_STEP_US * INT64_C(1000) };
+    cadence_init(&run->cadence, run->spec->checkpoint);
+    run->workload.log_steps = run->workload.max_steps;
+    run->log.is_off = true;
+}
+
 /* Before anything is measured. */
 static void expect(struct run *run)
 {
@@ -104,6 +114,7 @@ int run_new(const struct run_config *config, const Wafer__StartJob *start, Wafer
     run->epoch = start->fence->epoch;
     run->attempt = start->attempt;
     run->skips_real_waits = start->has_sent_us;
+    run->is_recorded = config->first_recorded_job && start->job >= config->first_recorded_job;
     run->platform = platform;
     run->system_count = (uint32_t)start->n_systems;
     run->phase = WAFER__JOB__PHASE__QUEUE;
@@ -116,11 +127,15 @@ int run_new(const struct run_config *config, const Wafer__StartJob *start, Wafer
         r = take_resume(run, start, diag);
     if (r < 0)
         return r;
-    plan(run);
+    if (run->is_recorded)
+        plan_recorded(run);
+    else
+        plan(run);
     expect(run);
     if (start->cadence)
         take_terms(run, start->cadence);
     training_init(&run->training, spec, array_index);
+    run->training.only_counts = run->is_recorded;
     if (spec->workload->input)
         training_skip(&run->training, spec->workload->input->skip, spec->workload->input->n_skip);
     training_skip(&run->training, start->skip, start->n_skip);
@@ -407,6 +422,8 @@ void run_on_stop(struct run *run, int64_t now_us, const Wafer__StopJob *stop,
         run_kill(run, now_us, stop->cause);
         return;
     }
+    if (run->is_recorded)
+        phases_stop_recorded(&run->phases, run->platform);
     run->ordered = true;
     run->order_save = stop->save;
     run->order_cause = stop->cause;

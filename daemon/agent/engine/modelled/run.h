@@ -58,7 +58,8 @@ struct run_config { /* outlives the run */
     uint64_t seed;
     int64_t filler_bytes, progress_us;
     struct compile_cache *cache;
-    struct samples *samples; /* or NULL */
+    struct samples *samples;     /* or NULL */
+    uint64_t first_recorded_job; /* see phases.h; 0: there is none */
 };
 
 struct run {
@@ -73,6 +74,7 @@ struct run {
     Wafer__CheckpointState *resume; /* or NULL */
     Wafer__ResumeState *resume_state;
     bool weights_only;
+    bool is_recorded; /* the job comes from a trace; see phases.h */
 
     int64_t faults[FAULT_KINDS]; /* the worst of each kind that its systems have; 0: none */
     struct workload workload;

@@ -150,13 +150,14 @@ void run_after_step(struct run *run, int64_t now_us, struct agent_effects *effec
     Wafer__Cause ending = run_ending(run);
     bool by_order = ending != WAFER__CAUSE__NO_CAUSE && run->ordered && ending == run->order_cause;
     bool is_saved = run->training.step == run->saved_step || run->training.step == 0;
+    bool has_no_result = run->is_recorded && ending == WAFER__CAUSE__FINISHED;
     bool awaits_write = run->write.io_done || (run->write.report && run->skips_real_waits);
 
     if (ending != WAFER__CAUSE__NO_CAUSE) {
         run->ending = ending;
         if (evaluation_is_due(run))
             begin_evaluation(run, now_us, effects);
-        else if (is_saved || (by_order && !run->order_save))
+        else if (is_saved || has_no_result || (by_order && !run->order_save))
             run_begin_cleanup(run, now_us, ending, effects);
         else if (run->write.report)
             run_await_write(run, now_us, effects);

@@ -48,6 +48,8 @@ void trainer_log_line(struct trainer_log *log, enum trainer_stream stream, int64
 {
     va_list arguments;
 
+    if (log->is_off)
+        return;
     add_head(&log->text, stream, now_us);
     char *words = (char *)buffer_reserve(&log->text, LINE_BYTES);
     va_start(arguments, format);
@@ -95,6 +97,8 @@ static char *add_decimal(char *place, double value, unsigned decimals, unsigned 
 /* By hand, too: most lines of a log are such. */
 void trainer_log_step(struct trainer_log *log, int64_t now_us, const struct trainer_step *step)
 {
+    if (log->is_off)
+        return;
     add_head(&log->text, TRAINER_OUT, now_us);
     char *begin = (char *)buffer_reserve(&log->text, LINE_BYTES), *place = begin;
     place = add_text(place, "| Train Device=");

@@ -3,6 +3,7 @@
 #ifndef WAFERD_ENGINE_TRAINER_LOG_H
 #define WAFERD_ENGINE_TRAINER_LOG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buffer.h"
@@ -16,6 +17,7 @@ enum trainer_stream {
 struct trainer_log {
     struct buffer text; /* whole lines */
     uint64_t offset;    /* of `text` in the log of the attempt */
+    bool is_off;        /* all lines are dropped */
 };
 
 /* Add "2026-02-01T08:00:00.123Z out <words>\n". Words beyond 1 KiB are cut. */

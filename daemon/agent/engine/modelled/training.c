@@ -120,6 +120,11 @@ static void run_steps(struct training *training, uint64_t count)
     struct training t = *training; /* in registers, not behind a pointer that may alias */
     uint32_t worker = (uint32_t)((t.step + t.skipped) % t.workers);
 
+    if (t.only_counts) {
+        training->cursors[0] += count;
+        training->step += count;
+        return;
+    }
     for (; count > 0; count--) {
         uint64_t batch = t.cursors[worker]++ * t.workers + worker;
         t.rng += GOLDEN;

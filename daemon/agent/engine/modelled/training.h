@@ -44,6 +44,7 @@ struct training {
     struct training_window *gone; /* left out */
     size_t gone_count, gone_capacity;
     uint64_t skipped; /* batches in these */
+    bool only_counts; /* steps do not change `lanes`; requires a single worker */
 };
 
 void training_init(struct training *training, const Wafer__JobSpec *spec, uint32_t array_index);
