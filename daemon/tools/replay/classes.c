@@ -12,8 +12,6 @@
 #include "base/memory.h"
 #include "replay/trace.h"
 
-enum { NUMBER_SIZE = 12 };
-
 /* What one user, project or queue uses under one rule. */
 struct use {
     const struct quota_limits *limits;
@@ -60,35 +58,35 @@ int class_names_parse(const char *text, struct class_names *ret, struct diag *di
     return 0;
 }
 
-/* An SWF trace has no names, so the number is the name. */
-static const char *name_of(char *const *names, uint32_t number, char room[static NUMBER_SIZE])
-{
-    if (!number)
-        return "";
-    if (names)
-        return names[number - 1];
-    snprintf(room, NUMBER_SIZE, "%u", number);
-    return room;
-}
-
 static bool has_class(const struct trace *trace, const struct trace_job *job, const char *name)
 {
-    char room[NUMBER_SIZE];
+    char room[TRACE_NUMBER_SIZE];
 
-    return strcmp(name_of(trace->labels, job->qos, room), name) == 0 ||
-           strcmp(name_of(trace->queues, job->queue, room), name) == 0;
+    return strcmp(trace_name(trace->labels, job->qos, room), name) == 0 ||
+           strcmp(trace_name(trace->queues, job->queue, room), name) == 0;
 }
 
-const char *class_names_unused(const struct class_names *names, const struct trace *trace)
+uint32_t class_names_priority(const struct class_names *names, const struct trace *trace,
+                              const struct trace_job *job)
+{
+    for (size_t i = 0; i < names->count; i++)
+        if (has_class(trace, job, names->items[i].name))
+            return names->items[i].priority;
+    return 0;
+}
+
+int class_names_check(const struct class_names *names, const struct trace *trace, struct diag *diag)
 {
     for (size_t i = 0; i < names->count; i++) {
         size_t job = 0;
         while (job < trace->count && !has_class(trace, &trace->jobs[job], names->items[i].name))
             job++;
         if (job == trace->count)
-            return names->items[i].name;
+            return diag_fail(diag, -EINVAL,
+                             "--priorities: no job of the trace has the QOS or queue '%s'",
+                             names->items[i].name);
     }
-    return NULL;
+    return 0;
 }
 
 uint32_t classes_user_number(const struct trace *trace, const char *name)
@@ -151,9 +149,9 @@ static size_t select_rules(const struct classes *classes, const struct trace_job
                            uint32_t priority, const struct quota_rule *ret[static JOB_RULES_MAX])
 {
     const char *pool = classes->rules->pool;
-    char room[NUMBER_SIZE];
+    char room[TRACE_NUMBER_SIZE];
     const char *names[] = {
-        [QUOTA_PROJECT] = name_of(classes->trace->labels, job->project, room), [QUOTA_QUEUE] = pool
+        [QUOTA_PROJECT] = trace_name(classes->trace->labels, job->project, room), [QUOTA_QUEUE] = pool
     };
     size_t count = 0;
 
@@ -172,13 +170,12 @@ static size_t select_rules(const struct classes *classes, const struct trace_job
 
 static uint32_t priority_of(const struct classes *classes, const struct trace_job *job)
 {
-    const struct class_names *names = classes->rules->names;
+    uint32_t named = class_names_priority(classes->rules->names, classes->trace, job);
     struct quota_defaults defaults = QUOTA_DEFAULTS_NONE;
     const struct quota_rule *rules[JOB_RULES_MAX];
 
-    for (size_t i = 0; i < names->count; i++)
-        if (has_class(classes->trace, job, names->items[i].name))
-            return names->items[i].priority;
+    if (named)
+        return named;
     for (size_t i = 0, count = select_rules(classes, job, PRIORITY_DEFAULT, rules); i < count; i++)
         quota_defaults_add(&defaults, rules[i]->kind, &rules[i]->limits);
     return defaults.priority;

@@ -10,6 +10,7 @@
 #include "core/core.h"
 
 struct trace;
+struct trace_job;
 
 enum { CLASS_NAMES_MAX = 32 };
 
@@ -24,8 +25,12 @@ struct class_names {
 
 /* Read "debug=p1,low=p3". -EINVAL */
 int class_names_parse(const char *text, struct class_names *ret, struct diag *diag);
-/* The first name that no job of the trace has, or NULL. */
-const char *class_names_unused(const struct class_names *names, const struct trace *trace);
+/* -EINVAL if no job of the trace has one of the names. */
+int class_names_check(const struct class_names *names, const struct trace *trace,
+                      struct diag *diag);
+/* The priority of the first name that is the job's QOS or queue, or 0. */
+uint32_t class_names_priority(const struct class_names *names, const struct trace *trace,
+                              const struct trace_job *job);
 /* The trace's number for this user, or UINT32_MAX, which matches no job. */
 uint32_t classes_user_number(const struct trace *trace, const char *name);
 /* Make the user rules of the file refer to the trace's user numbers, and not to this machine. */

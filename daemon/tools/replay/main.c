@@ -83,19 +83,6 @@ static int cannot_write(const char *path)
     return fail(EX_CANTCREAT, text);
 }
 
-static int refuse_empty(const struct trace *trace)
-{
-    for (enum trace_cause cause = 0; cause < TRACE_CAUSES; cause++) {
-        if (!trace->omissions[cause].count)
-            continue;
-        owned(free) char *why = trace_cause_text(trace, cause);
-        owned(free) char *text = text_format("the trace contains no usable jobs: line %llu %s",
-                                             (unsigned long long)trace->omissions[cause].line, why);
-        return fail(EX_DATAERR, text);
-    }
-    return fail(EX_DATAERR, "the trace contains no jobs");
-}
-
 static bool is_same_file(const char *output, const char *input)
 {
     struct stat a, b;
@@ -130,26 +117,12 @@ static int check_outputs(const struct options *options)
 
 static int read_trace(const struct options *options, struct trace *ret)
 {
-    bool is_stdin = strcmp(options->trace, "-") == 0;
+    const struct trace_options reading = { .per_gpu = options->per_gpu, .is_strict = options->strict };
     struct diag diag;
-    int fd = is_stdin ? dup(STDIN_FILENO) : open(options->trace, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int exit = trace_load(options->trace, &reading, ret, &diag);
 
-    if (fd < 0) {
-        owned(free) char *text = text_format("%s: %s", options->trace, strerror(errno));
-        return fail(EX_NOINPUT, text);
-    }
-    const char *name = is_stdin ? "standard input" : options->trace;
-    int r = options->per_gpu ? trace_read_per_gpu(fd, name, ret, &diag)
-                             : trace_read(fd, name, ret, &diag);
-    if (r < 0)
-        return fail(r == -EBADMSG || r == -ERANGE ? EX_DATAERR : EX_IOERR, diag.text);
-    const struct trace_omission *bad = &ret->omissions[TRACE_MALFORMED];
-    if (options->strict && bad->count) {
-        owned(free) char *cause = trace_cause_text(ret, TRACE_MALFORMED);
-        int exit = refuse(options->trace, bad, cause);
-        trace_done(ret);
-        return exit;
-    }
+    if (exit)
+        return fail(exit, diag.text);
     if (ret->ignores_gpus)
         fputs("wafer: warning: each job gets whole nodes, although AllocTRES gives its GPUs; if "
               "jobs share nodes, add --per-gpu and give --systems in GPUs\n",
@@ -392,12 +365,10 @@ static void warn_of_unknown_party(const struct quota_rules *rules, const struct 
 
 static int read_classes(const struct options *options, const struct trace *trace, struct policies *policies)
 {
-    const char *unused = class_names_unused(&options->priorities, trace);
+    struct diag diag;
 
-    if (unused) {
-        owned(free) char *text = text_format("--priorities: no job of the trace has the QOS or queue '%s'", unused);
-        return fail(EX_USAGE, text);
-    }
+    if (class_names_check(&options->priorities, trace, &diag) < 0)
+        return fail(EX_USAGE, diag.text);
     policies->classes = (struct class_rules){ .names = &options->priorities, .pool = options->quotas };
     if (!options->quotas)
         return 0;
@@ -536,9 +507,7 @@ int main(int argc, char **argv)
         options.systems[0] = trace.machine;
         options.systems_count = 1;
     }
-    if (!trace.count)
-        exit = refuse_empty(&trace);
-    else if (!options.systems[0])
+    if (!options.systems[0])
         exit = fail(EX_USAGE, "the trace does not specify the cluster size; use --systems N");
     if (!exit)
         match_shares(&policies, &trace);

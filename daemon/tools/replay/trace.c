@@ -1,10 +1,13 @@
 #include "replay/trace.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
@@ -24,6 +27,8 @@ static const char *const causes[] = {
     [TRACE_NO_REQUEST] = "has no time limit",
     [TRACE_NO_SUBMIT] = "was submitted before the trace began",
     [TRACE_PARTIAL] = "is a partial execution of another job",
+    [TRACE_NOT_ENDED] = "has not ended",
+    [TRACE_NOT_ELIGIBLE] = "has no Eligible time",
 };
 
 char *trace_cause_text(const struct trace *trace, enum trace_cause cause)
@@ -32,6 +37,23 @@ char *trace_cause_text(const struct trace *trace, enum trace_cause cause)
     owned(free) char *shown = utf8_escape(reason, strlen(reason));
 
     return *reason ? text_format("%s (%s)", causes[cause], shown) : text_copy(causes[cause]);
+}
+
+const char *trace_name(char *const *names, uint32_t number, char room[static TRACE_NUMBER_SIZE])
+{
+    if (!number)
+        return "";
+    if (names)
+        return names[number - 1];
+    snprintf(room, TRACE_NUMBER_SIZE, "%u", number);
+    return room;
+}
+
+bool trace_is_too_long(const struct trace *trace)
+{
+    size_t left_out = trace->has_requests ? trace->omissions[TRACE_NO_REQUEST].count : 0;
+
+    return trace->options.jobs_max && trace->count - left_out > trace->options.jobs_max;
 }
 
 void omission_add(struct trace_omission *omission, const struct line *line)
@@ -122,6 +144,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
         .project = name_number(entry->project),
         .qos = name_number(entry->qos),
         .memory_mib = memory_mib(entry),
+        .lacks_limit = entry->lacks_limit || entry->request_s <= 0,
     };
 }
 
@@ -168,6 +191,7 @@ static void shift_to_zero(struct trace *trace)
 
     for (size_t i = 0; i < trace->count; i++)
         trace->jobs[i].submit_s -= first_s;
+    trace->origin_s = first_s;
 }
 
 static int refuse_format(const char *name, const char *missing, struct diag *diag)
@@ -181,7 +205,7 @@ static int refuse_format(const char *name, const char *missing, struct diag *dia
 }
 
 /* Lines are read as SWF unless a table's header comes first. A title may precede the header. */
-static int read_lines(struct lines *lines, const char *name, bool per_gpu, struct trace *trace,
+static int read_lines(struct lines *lines, const char *name, struct trace *trace,
                       bool *ret_is_table, struct diag *diag)
 {
     const struct trace_omission *bad = &trace->omissions[TRACE_MALFORMED];
@@ -190,12 +214,12 @@ static int read_lines(struct lines *lines, const char *name, bool per_gpu, struc
     struct line line;
     int r;
 
-    while ((r = lines_next(lines, &line, diag)) > 0) {
+    while ((r = lines_next(lines, &line, diag)) > 0 && !trace_is_too_long(trace)) {
         const char *text = line.text + strspn(line.text, " \t");
         bool is_early = !trace->count && bad->count < TITLE_LINES_MAX;
         bool is_comment = *text == ';' && !strchr(text + 1, ';');
         struct trace_table *table =
-            is_early && !is_comment ? trace_table_new(&line, per_gpu, &missing) : NULL;
+            is_early && !is_comment ? trace_table_new(&line, &trace->options, &missing) : NULL;
         if (table) {
             trace->omissions[TRACE_MALFORMED] = (struct trace_omission){ .count = 0 };
             *ret_is_table = true;
@@ -214,16 +238,19 @@ static int read_lines(struct lines *lines, const char *name, bool per_gpu, struc
                : r;
 }
 
-static int read_file(int fd, const char *name, bool per_gpu, struct trace *ret, struct diag *diag)
+static int read_file(int fd, const char *name, const struct trace_options *options, struct trace *ret,
+                     struct diag *diag)
 {
     owned(lines_close) struct lines *lines = NULL;
     bool is_table = false;
     int r = lines_open(fd, name, &lines, diag);
 
-    *ret = (struct trace){ .jobs = NULL };
+    *ret = (struct trace){ .options = *options };
     if (r == 0)
-        r = read_lines(lines, name, per_gpu, ret, &is_table, diag);
-    if (r == 0 && per_gpu && !is_table)
+        r = read_lines(lines, name, ret, &is_table, diag);
+    if (r >= 0 && trace_is_too_long(ret))
+        r = diag_fail(diag, -E2BIG, "%s has more than %zu jobs", name, options->jobs_max);
+    if (r == 0 && options->per_gpu && !is_table)
         r = diag_fail(diag, -EBADMSG, "%s: --per-gpu needs a table with the column AllocTRES", name);
     if (r == 0)
         r = finish(ret, name, diag);
@@ -236,12 +263,49 @@ static int read_file(int fd, const char *name, bool per_gpu, struct trace *ret, 
 
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag)
 {
-    return read_file(fd, name, false, ret, diag);
+    return read_file(fd, name, &(struct trace_options){ .per_gpu = false }, ret, diag);
 }
 
 int trace_read_per_gpu(int fd, const char *name, struct trace *ret, struct diag *diag)
 {
-    return read_file(fd, name, true, ret, diag);
+    return read_file(fd, name, &(struct trace_options){ .per_gpu = true }, ret, diag);
+}
+
+static int check_usable(const struct trace *trace, const char *path, struct diag *diag)
+{
+    const struct trace_omission *bad = &trace->omissions[TRACE_MALFORMED];
+
+    if (trace->options.is_strict && bad->count) {
+        owned(free) char *why = trace_cause_text(trace, TRACE_MALFORMED);
+        return diag_fail(diag, -EBADMSG, "%s:%llu: the line %s (invalid lines: %llu)", path,
+                         (unsigned long long)bad->line, why, (unsigned long long)bad->count);
+    }
+    for (enum trace_cause cause = 0; !trace->count && cause < TRACE_CAUSES; cause++) {
+        if (!trace->omissions[cause].count)
+            continue;
+        owned(free) char *why = trace_cause_text(trace, cause);
+        return diag_fail(diag, -EBADMSG, "the trace contains no usable jobs: line %llu %s",
+                         (unsigned long long)trace->omissions[cause].line, why);
+    }
+    return trace->count ? 0 : diag_fail(diag, -EBADMSG, "the trace contains no jobs");
+}
+
+int trace_load(const char *path, const struct trace_options *options, struct trace *ret,
+               struct diag *diag)
+{
+    bool is_stdin = strcmp(path, "-") == 0;
+    int fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+
+    if (fd < 0) {
+        diag_fail(diag, -errno, "%s: %s", path, strerror(errno));
+        return EX_NOINPUT;
+    }
+    int r = read_file(fd, is_stdin ? "standard input" : path, options, ret, diag);
+    if (r == 0 && (r = check_usable(ret, path, diag)) < 0)
+        trace_done(ret);
+    if (r == -E2BIG)
+        return EX_USAGE;
+    return r == 0 ? 0 : r == -EBADMSG || r == -ERANGE ? EX_DATAERR : EX_IOERR;
 }
 
 void trace_done(struct trace *trace)

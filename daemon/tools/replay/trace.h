@@ -12,7 +12,7 @@
  *   - order: submission, then the log's
  * What is left out is counted by cause, with the first line of each.
  *
- * Units      whole seconds (`_s`), as in the log; of a CSV since its first job
+ * Units      whole seconds (`_s`), as in the log; of a table since its first job
  * Errors     0, or a negative errno with the reason in `diag`
  * Ownership  the trace is the caller's: trace_done() */
 #ifndef WAFERD_REPLAY_TRACE_H
@@ -34,6 +34,7 @@ struct trace_job {
     uint32_t memory_mib; /* that all its systems asked for; 0: not said */
     uint32_t project;    /* as in the log, or an index in `labels` from 1; 0: unknown */
     uint32_t qos;        /* an index in `labels` from 1; 0: unknown */
+    bool lacks_limit;    /* the log has none, so request_s is the run time */
 };
 
 enum trace_cause {
@@ -43,6 +44,8 @@ enum trace_cause {
     TRACE_NO_REQUEST,
     TRACE_NO_SUBMIT,
     TRACE_PARTIAL, /* SWF: one execution of a job that also has a summary line */
+    TRACE_NOT_ENDED, /* this and the next only with `uses_states` */
+    TRACE_NOT_ELIGIBLE,
     TRACE_CAUSES,
 };
 
@@ -56,11 +59,22 @@ struct trace_omission {
 /* What the trace counts as one system. */
 enum trace_unit { TRACE_UNIT_UNKNOWN, TRACE_UNIT_NODE, TRACE_UNIT_GPU };
 
+struct trace_options {
+    bool per_gpu;   /* each GPU is a system */
+    bool is_strict; /* a malformed line is an error */
+    /* A job of a table arrives at Eligible, and is left out if that is unknown or the job has not
+     * ended. */
+    bool uses_states;
+    size_t jobs_max; /* 0: there is no limit */
+};
+
 struct trace {
+    struct trace_options options;
     struct trace_job *jobs;
     size_t count, capacity;
     bool has_requests; /* some job of the log asked for a time */
     uint32_t machine;  /* systems of the machine that the log is of; 0: not said */
+    int64_t origin_s;  /* the Unix time at which submit_s is 0; 0: not said */
     enum trace_unit unit;
     bool ignores_gpus; /* the unit is a node, but AllocTRES gives some job's GPUs */
     struct trace_omission omissions[TRACE_CAUSES];
@@ -78,7 +92,22 @@ struct trace {
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag);
 /* The same, but each GPU is a system. -EBADMSG also if the trace has no column for GPUs */
 int trace_read_per_gpu(int fd, const char *name, struct trace *ret, struct diag *diag);
+/* Read the file that a command line names; "-" is standard input. A trace without a usable job is
+ * an error. Returns 0 or an exit code, which is EX_USAGE only for more than `jobs_max` jobs. */
+int trace_load(const char *path, const struct trace_options *options, struct trace *ret,
+               struct diag *diag);
 void trace_done(struct trace *trace);
+
+/* The name of a job's user, queue, project or QOS, from the trace's list of such `names`. An SWF
+ * trace has no names, so the number is the name. Number 0 gives "". */
+enum { TRACE_NUMBER_SIZE = 12 };
+const char *trace_name(char *const *names, uint32_t number, char room[static TRACE_NUMBER_SIZE]);
+
+/* The job's systems times its run time. */
+static inline double trace_system_s(const struct trace_job *job)
+{
+    return (double)job->run_s * job->systems;
+}
 
 /* Why the first line with this cause was skipped. The caller frees. */
 char *trace_cause_text(const struct trace *trace, enum trace_cause cause);

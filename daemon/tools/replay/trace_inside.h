@@ -11,7 +11,11 @@
 /* A job as the log has it; -1 is "not said". */
 struct trace_entry {
     int64_t id, submit_s, run_s, request_s, systems, width, user, queue, memory_kib, project, qos;
+    bool lacks_limit;
 };
+
+/* Whether the trace has more jobs than its options allow, so that reading can stop. */
+bool trace_is_too_long(const struct trace *trace);
 
 void trace_add(struct trace *trace, const struct line *line, const struct trace_entry *entry);
 void omission_add(struct trace_omission *omission, const struct line *line);
@@ -24,7 +28,7 @@ void trace_malformed(struct trace *trace, const struct line *line, const char *f
     __attribute__((format(printf, 3, 4)));
 
 /* NULL unless the line is a complete header. For an incomplete one, `ret_missing` is set. */
-struct trace_table *trace_table_new(const struct line *line, bool per_gpu,
+struct trace_table *trace_table_new(const struct line *line, const struct trace_options *options,
                                     const char **ret_missing);
 /* Read all rows after the header. */
 int trace_table_read(struct trace_table *table, struct trace *trace, struct lines *lines,

@@ -47,9 +47,10 @@ static const char *number(const char *text, int64_t *ret)
     return text;
 }
 
-/* "; MaxProcs: 100". MaxNodes applies only if MaxProcs is absent. */
+/* "; MaxProcs: 100" or "; UnixStartTime: 843480031". MaxNodes applies only if MaxProcs is absent. */
 static void comment(struct trace *trace, const char *text)
 {
+    static const char start[] = "UnixStartTime:";
     const size_t length = strlen("MaxProcs:");
     int64_t value;
 
@@ -58,6 +59,9 @@ static void comment(struct trace *trace, const char *text)
                    (!trace->machine && strncasecmp(text, "MaxNodes:", length) == 0);
     if (applies && number(skip_blanks(text + length), &value) && value > 0 && value <= UINT32_MAX)
         trace->machine = (uint32_t)value;
+    if (strncasecmp(text, start, strlen(start)) == 0 &&
+        number(skip_blanks(text + strlen(start)), &value) && value > 0 && value <= UINT32_MAX)
+        trace->origin_s = value;
 }
 
 void trace_read_swf(struct trace *trace, const struct line *line)

@@ -11,6 +11,7 @@
 #include "base/keyword.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/number.h"
 #include "base/timestamp.h"
 #include "replay/trace_inside.h"
@@ -30,6 +31,8 @@ enum column {
     QUEUE,
     PROJECT,
     QOS,
+    ELIGIBLE, /* this and the next are read only with `uses_states` */
+    STATE,
     COLUMNS
 };
 
@@ -48,11 +51,16 @@ static const char *const names[COLUMNS][2] = {
     [QUEUE] = { "partition queue", "cluster" },
     [PROJECT] = { "account", "project" },
     [QOS] = { "qos", "" },
+    [ELIGIBLE] = { "eligible eligible_time", "" },
+    [STATE] = { "state", "" },
 };
 
 #define NODE_COLUMNS "nnodes alloc_nodes nodes num_nodes"
 #define GPU_COLUMNS  "num_gpus gpus gpu_num"
 #define TRES_COLUMN  "alloc_tres"
+
+#define NO_TIME     "None Unknown"
+#define OPEN_STATES "PENDING RUNNING SUSPENDED CONFIGURING PD R S CF"
 
 /* The names of the column SYSTEMS if each GPU is a system. */
 static const char *const per_gpu_names[2] = { TRES_COLUMN, GPU_COLUMNS };
@@ -136,7 +144,8 @@ static int is_blank(unsigned char c)
 }
 
 /* NULL unless the line names at least two columns. */
-static struct trace_table *read_header(const struct line *line, char separator, bool per_gpu)
+static struct trace_table *read_header(const struct line *line, char separator,
+                                       const struct trace_options *options)
 {
     struct trace_table *table = NEW(struct trace_table);
     int found = 0;
@@ -146,7 +155,9 @@ static struct trace_table *read_header(const struct line *line, char separator, 
     csv_set_space_func(&table->parser, is_blank);
     feed(table, line);
     for (enum column i = 0; i < COLUMNS; i++) {
-        table->places[i] = find_column(table, i == SYSTEMS && per_gpu ? per_gpu_names : names[i]);
+        table->places[i] = find_column(table, i == SYSTEMS && options->per_gpu ? per_gpu_names : names[i]);
+        if (i >= ELIGIBLE && !options->uses_states)
+            table->places[i] = -1;
         if (table->places[i] >= 0) {
             table->titles[i] = text_copy(table->fields[table->places[i]]);
             found++;
@@ -166,13 +177,14 @@ static struct trace_table *read_header(const struct line *line, char separator, 
     return table;
 }
 
-struct trace_table *trace_table_new(const struct line *line, bool per_gpu, const char **ret_missing)
+struct trace_table *trace_table_new(const struct line *line, const struct trace_options *options,
+                                    const char **ret_missing)
 {
     struct trace_table *table = NULL;
 
     for (const char *separator = ",|;\t"; !table && *separator; separator++)
         if (strchr(line->text, *separator))
-            table = read_header(line, *separator, per_gpu);
+            table = read_header(line, *separator, options);
     if (!table)
         return NULL;
     if (!table->titles[SUBMIT])
@@ -180,7 +192,7 @@ struct trace_table *trace_table_new(const struct line *line, bool per_gpu, const
     else if (!table->titles[RUN] && !(table->titles[START] && table->titles[END]))
         *ret_missing = "run time (Elapsed, duration, or Start and End)";
     else if (!table->titles[SYSTEMS])
-        *ret_missing = per_gpu
+        *ret_missing = options->per_gpu
                            ? "GPUs (AllocTRES or num_gpus)"
                            : "job size (NNodes, systems or num_gpus, or AllocTRES with --per-gpu)";
     else
@@ -336,12 +348,18 @@ static enum column read_times(const struct trace_table *table, struct trace_entr
     entry->submit_s = parse_time(field(table, SUBMIT));
     if (entry->submit_s < 0)
         return SUBMIT;
+    if (*field(table, ELIGIBLE)) {
+        int64_t eligible_s = parse_time(field(table, ELIGIBLE));
+        if (eligible_s < 0)
+            return ELIGIBLE;
+        entry->submit_s = max_i64(entry->submit_s, eligible_s);
+    }
     if (table->titles[RUN]) {
         entry->run_s = parse_seconds(field(table, RUN));
         if (entry->run_s < 0)
             return RUN;
-    } else if (!keyword_in(field(table, START), "None Unknown") &&
-               !keyword_in(field(table, END), "None Unknown")) {
+    } else if (!keyword_in(field(table, START), NO_TIME) &&
+               !keyword_in(field(table, END), NO_TIME)) {
         int64_t start_s = parse_time(field(table, START)), end_s = parse_time(field(table, END));
         if (start_s < 0 || end_s < start_s)
             return start_s < 0 ? START : END;
@@ -349,11 +367,20 @@ static enum column read_times(const struct trace_table *table, struct trace_entr
     }
     enum column limit = table->titles[LIMIT] ? LIMIT : LIMIT_MINUTES;
     const char *text = field(table, limit);
-    if (!*text || keyword_in(text, "UNLIMITED Partition_Limit INVALID"))
+    entry->lacks_limit = !*text || keyword_in(text, "UNLIMITED Partition_Limit INVALID");
+    if (entry->lacks_limit)
         entry->request_s = entry->run_s;
     else
         entry->request_s = limit == LIMIT ? parse_seconds(text) : parse_number(text) * 60;
     return entry->request_s < 0 ? limit : COLUMNS;
+}
+
+/* Why `uses_states` leaves the row out, or TRACE_CAUSES. */
+static enum trace_cause state_omission(const struct trace_table *table)
+{
+    if (keyword_in(field(table, STATE), OPEN_STATES) || keyword_in(field(table, END), "Unknown"))
+        return TRACE_NOT_ENDED;
+    return keyword_in(field(table, ELIGIBLE), NO_TIME) ? TRACE_NOT_ELIGIBLE : TRACE_CAUSES;
 }
 
 static void read_row(struct trace_table *table, struct trace *trace, const struct line *line)
@@ -379,13 +406,18 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
                    keyword_in(table->titles[SYSTEMS], "NNodes AllocNodes AllocTRES");
     if (is_step || strcmp(field(table, SUBMIT), table->titles[SUBMIT]) == 0)
         return; /* a Slurm job step, or a repeated header */
+    enum trace_cause omission = trace->options.uses_states ? state_omission(table) : TRACE_CAUSES;
+    if (omission != TRACE_CAUSES) {
+        trace_omit(trace, line, omission);
+        return;
+    }
 
     struct trace_entry entry = { .id = strchr(id, '_') ? -1 : parse_number(id) };
     entry.systems = entry.width = read_systems(table);
     enum column bad = entry.systems < 0 ? SYSTEMS : read_times(table, &entry);
     if (bad != COLUMNS) {
         trace_malformed(trace, line, "invalid %.20s \"%.30s\"%s", table->titles[bad],
-                        field(table, bad), bad == SUBMIT ? "; use YYYY-MM-DD HH:MM:SS" : "");
+                        field(table, bad), bad == SUBMIT || bad == ELIGIBLE ? "; use YYYY-MM-DD HH:MM:SS" : "");
         return;
     }
     if (trace->unit == TRACE_UNIT_NODE && !trace->ignores_gpus)
@@ -409,7 +441,8 @@ int trace_table_read(struct trace_table *table, struct trace *trace, struct line
     int r = 0;
 
     trace->unit = unit_of(table);
-    while (table->row_lines < ROW_LINES_MAX && (r = lines_next(lines, &line, diag)) > 0) {
+    while (table->row_lines < ROW_LINES_MAX && !trace_is_too_long(trace) &&
+           (r = lines_next(lines, &line, diag)) > 0) {
         if (line.is_cut || strlen(line.text) != line.length) {
             trace_malformed(trace, &line, "more than %d bytes, or a NUL character", LINE_MAX_BYTES);
             continue;
