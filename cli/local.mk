@@ -221,7 +221,8 @@ libcli_a_SOURCES = \
   cli/view/reports/pilot_numbers.c cli/view/reports/pilot_numbers.h \
   cli/view/reports/pilot_page.c cli/view/reports/pilot_page.h \
   cli/view/reports/pilot_serving.c \
-  cli/view/reports/simulation_page.c cli/view/reports/simulation_page.h
+  cli/view/reports/simulation_page.c cli/view/reports/simulation_page.h \
+  cli/view/reports/trace_page.c cli/view/reports/trace_page.h
 
 CLI_LIBS = libcli.a libevaluation.a libimport.a libplan.a libpolicy.a libckptarchive.a libio.a $(NET_LIBS) $(MODEL_LIBS) $(CSV_LIBS)
 

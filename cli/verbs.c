@@ -404,14 +404,16 @@ const struct verb verbs[] = {
       "several values, every combination is run and the best result for each metric is marked.\n"
       "No controller or privileges are needed. See wafer-replay(1).\n",
       .run = run_replay },
-    { NULL, "simulate", "FILE...", 1, SIZE_MAX,
+    { NULL, "simulate", "[FILE...]", 0, SIZE_MAX,
       FLAG_LIST(FLAG_SIMULATED_POOL, FLAG_SIMULATED_FALLBACK, FLAG_SIMULATED_POLICIES, FLAG_SITE,
                 FLAG_FAULTS, FLAG_SIMULATED_FAILURES, FLAG_INJECT, FLAG_PRICE, FLAG_SEEDS,
                 FLAG_FIRST_SEED, FLAG_SIMULATED_REPORT, FLAG_SET, FLAG_QUEUE, FLAG_SYSTEMS,
-                FLAG_LIMIT, FLAG_ARRAY, FLAG_VARY),
-      "simulate the time and cost of modelled jobs, with faults",
-      "Each FILE is a job with a workload. If flags list several values, every combination runs\n"
-      "on the same seeds. No controller or privileges are needed. See wafer-simulate(1).\n",
+                FLAG_LIMIT, FLAG_ARRAY, FLAG_VARY, FLAG_SIMULATED_TRACE, FLAG_REPLAY_PER_GPU,
+                FLAG_REPLAY_PRIORITIES, FLAG_TRACE_SINCE, FLAG_TRACE_UNTIL, FLAG_STRICT),
+      "simulate the time and cost of modelled or recorded jobs",
+      "Each FILE is a job with a workload. --trace adds a site's recorded jobs, to compare policies\n"
+      "and pool sizes. If flags list several values, every combination runs on the same seeds.\n"
+      "No controller or privileges are needed. See wafer-simulate(1).\n",
       .run = run_simulate },
     { NULL, "up", NULL, 0, 0,
       FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION,

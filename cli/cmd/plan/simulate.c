@@ -58,7 +58,7 @@ static void suggest_replay(const struct command *command, const char *path)
 
     if (length > 0 && !memmem(text, (size_t)length, key, strlen(key)))
         message_note(command,
-                     "%s is not a job file; for a trace of recorded jobs, use 'wafer replay'",
+                     "%s is not a job file; for a trace of recorded jobs, use --trace or 'wafer replay'",
                      path);
 }
 
@@ -86,6 +86,45 @@ static int add_job(const struct command *command, size_t target, struct flag_val
     job->spec = spec;
     MESSAGE_APPEND(request, jobs, job);
     return 0;
+}
+
+static int check_trace_flags(const struct command *command)
+{
+    static const enum flag_id of_trace[] = { FLAG_REPLAY_PER_GPU, FLAG_REPLAY_PRIORITIES,
+                                             FLAG_TRACE_SINCE, FLAG_TRACE_UNTIL, FLAG_STRICT };
+    static const enum flag_id of_files[] = { FLAG_SYSTEMS, FLAG_LIMIT, FLAG_ARRAY };
+    bool has_trace = command_has(command, FLAG_SIMULATED_TRACE);
+
+    if (!has_trace && !command->target_count)
+        return message_fail(command, EXIT_USAGE, "simulate needs a job file, or --trace FILE");
+    for (size_t i = 0; !has_trace && i < ELEMENTS(of_trace); i++)
+        if (command_has(command, of_trace[i]))
+            return message_fail(command, EXIT_USAGE, "--%s needs --trace", flags[of_trace[i]].name);
+    for (size_t i = 0; !command->target_count && i < ELEMENTS(of_files); i++)
+        if (command_has(command, of_files[i]))
+            return message_fail(command, EXIT_USAGE,
+                                "--%s changes only job files, and not the jobs of a trace; the "
+                                "size of the pool is --pool",
+                                flags[of_files[i]].name);
+    return 0;
+}
+
+static Wafer__SimulationRequest__Trace *trace_new(const struct command *command,
+                                                  struct flag_values sets)
+{
+    Wafer__SimulationRequest__Trace *trace =
+        message_create(&wafer__simulation_request__trace__descriptor);
+
+    trace->file = text_copy(command->values[FLAG_SIMULATED_TRACE]);
+    SET(trace, per_gpu, command_has(command, FLAG_REPLAY_PER_GPU));
+    SET(trace, strict, command_has(command, FLAG_STRICT));
+    trace->priorities = text_copy(command->values[FLAG_REPLAY_PRIORITIES]);
+    trace->since = text_copy(command->values[FLAG_TRACE_SINCE]);
+    trace->until = text_copy(command->values[FLAG_TRACE_UNTIL]);
+    trace->queue = text_copy(command->values[FLAG_QUEUE]);
+    for (size_t i = 0; i < sets.count; i++)
+        MESSAGE_APPEND(trace, sets, text_copy(sets.items[i]));
+    return trace;
 }
 
 static char **borrow_values(const struct command *command, enum flag_id flag, size_t *ret_count)
@@ -128,8 +167,10 @@ int run_simulate(const struct command *command)
     Wafer__SimulationRequest *request = message_create(&wafer__simulation_request__descriptor);
     ProtobufCMessage *answer = NULL;
     const struct flag_values sets = divide_sets(command, request);
-    int exit = output_check_document(command);
+    int exit = output_check_document(command) ?: check_trace_flags(command);
 
+    if (command_has(command, FLAG_SIMULATED_TRACE))
+        request->trace = trace_new(command, sets);
     if (!exit && command->target_count > JOB_FILES_MAX)
         exit =
             message_fail(command, EXIT_USAGE,

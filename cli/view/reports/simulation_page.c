@@ -11,6 +11,7 @@
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/view/output.h"
+#include "cli/view/reports/trace_page.h"
 #include "model/job/job.h"
 #include "plan/figure.h"
 
@@ -42,7 +43,7 @@ static double number(const Wafer__Decimal *decimal)
 /* A single job has no queue, but may wait for a repair. */
 static bool has_long_wait(const Wafer__Simulation__Result *result)
 {
-    return number(result->wait_s->mean) > 0.01 * number(result->end_s->mean);
+    return result->wait_s && number(result->wait_s->mean) > 0.01 * number(result->end_s->mean);
 }
 
 static void choose_units(struct report *report)
@@ -262,7 +263,8 @@ static void print_jobs(const struct report *report)
 
     for (size_t i = 0; i < report->simulation->n_items; i++) {
         const Row *row = report->simulation->items[i];
-        for (size_t n = 0; n < row->n_jobs + (row->n_jobs > 1); n++) {
+        bool has_sum = row->n_jobs > 1 && !row->recorded;
+        for (size_t n = 0; n < row->n_jobs + has_sum; n++) {
             const Wafer__Simulation__Job *job = n < row->n_jobs ? row->all_seeds->jobs[n] : NULL;
             const Wafer__Simulation__Result *result = job ? job->result : row->all_seeds->result;
             uint32_t tasks = job ? job->tasks : report->simulation->jobs;
@@ -378,6 +380,18 @@ static void print_page(const struct report *report)
                          "prices; --price sets both.");
 }
 
+static void print_trace(const struct report *report, const struct command *loud)
+{
+    const struct command *command = report->command;
+    bool has_files = report->simulation->jobs > 0;
+
+    trace_page_print(command, report->simulation);
+    if (has_files && command->format != FORMAT_PLAIN && !command_has(command, FLAG_QUIET))
+        print_jobs(report);
+    output_flush();
+    trace_page_print_losses(loud, report->simulation);
+}
+
 static void print_record(const Wafer__Simulation *simulation, const Row *row)
 {
     const Spread *spreads[] = { row->result->end_s, row->result->cost,     row->total_cost,
@@ -408,7 +422,9 @@ void simulation_print(const struct command *command, const Wafer__Simulation *si
     for (size_t i = 0; i < simulation->n_warnings; i++)
         message_note(&loud, "warning: %s", simulation->warnings[i]);
     choose_units(&report);
-    if (command->format == FORMAT_PLAIN)
+    if (simulation->trace)
+        print_trace(&report, &loud);
+    else if (command->format == FORMAT_PLAIN)
         for (size_t i = 0; i < simulation->n_items; i++)
             print_record(simulation, simulation->items[i]);
     else if (command_has(command, FLAG_QUIET))

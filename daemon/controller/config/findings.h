@@ -3,9 +3,17 @@
 #define WAFERD_FINDINGS_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "base/buffer.h"
 #include "model/bind/bind.h"
+
+/* The users of a trace, who need no account on this host. */
+struct recorded_users {
+    char *const *names;
+    const uid_t *uids;
+    size_t count;
+};
 
 /* Which errors are only warnings. A start must not fail on a file that worked before, and neither
  * must a reload because somebody has left. */
@@ -14,6 +22,7 @@ struct leniency {
     char **names;  /* of users and groups that may be missing */
     size_t name_count;
     bool is_simulation; /* every policy file may be missing */
+    struct recorded_users recorded;
 };
 
 struct findings {

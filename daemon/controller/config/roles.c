@@ -47,6 +47,13 @@ static bool may_be_absent(struct findings *findings, const char *field, const ch
 /* Not getpwnam_r(): a group may have any number of members, and the C library finds the room. */
 bool roles_find_user(struct findings *findings, const char *field, const char *name, uid_t *ret)
 {
+    const struct leniency *leniency = findings->leniency;
+
+    for (size_t i = 0; leniency && i < leniency->recorded.count; i++)
+        if (strcmp(leniency->recorded.names[i], name) == 0) {
+            *ret = leniency->recorded.uids[i];
+            return true;
+        }
     errno = 0;
     const struct passwd *found = getpwnam(name);
 

@@ -663,7 +663,7 @@ static void make_simulated(struct settings *settings, bool accepts_all_classes)
 int settings_for_simulation(const struct settings_changes *changes, struct settings **ret,
                             struct buffer *errors)
 {
-    static const struct leniency leniency = { .is_start = true, .is_simulation = true };
+    const struct leniency leniency = { .is_start = true, .is_simulation = true, .recorded = changes->users };
     owned(settings_free) struct settings *settings = NEW(struct settings);
 
     if (!changes->site) {

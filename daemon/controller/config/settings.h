@@ -81,6 +81,7 @@ struct settings_changes {
     const char *policies_dir;         /* NULL: that of the site */
     const struct options_pool *pools; /* each is added, or sets the platform of the site's pool */
     size_t pool_count;
+    struct recorded_users users; /* that the policy files may name */
 };
 
 /* A site for `wafer simulate`. All pools are simulated, and no secret is read. It has no webhooks and

@@ -140,7 +140,7 @@ static int take_jobs(struct alternative *alternative, const Wafer__SimulationReq
 
     if (fallback && strcmp(fallback, "none") != 0 && !site_pool(alternative->settings, fallback))
         return refuse_pool(alternative->settings, "--fallback", fallback, errors);
-    alternative->specs = memory_new(request->n_jobs * sizeof(void *));
+    alternative->specs = memory_new((request->n_jobs + 1) * sizeof(void *));
     for (size_t i = 0; i < request->n_jobs; i++) {
         Wafer__JobSpec *spec = MESSAGE_COPY(request->jobs[i]->spec);
         alternative->specs[alternative->spec_count++] = spec;
@@ -153,6 +153,21 @@ static int take_jobs(struct alternative *alternative, const Wafer__SimulationReq
             (spec->fallback && !use_pool(alternative, spec->fallback->pool, false)))
             return simulate_fail(errors, EX_USAGE, "the jobs use more than %d pools",
                                  OPTIONS_POOLS_MAX);
+    }
+    return 0;
+}
+
+static int take_trace(struct alternative *alternative, struct buffer *errors)
+{
+    const struct strings *pools = &alternative->trace->pools;
+
+    for (size_t i = 0; i < pools->count; i++) {
+        if (!site_pool(alternative->settings, pools->items[i]))
+            return refuse_pool(alternative->settings, "--queue", pools->items[i], errors);
+        if (!use_pool(alternative, pools->items[i], true))
+            return simulate_fail(errors, EX_USAGE, "the jobs use more than %d pools",
+                                 OPTIONS_POOLS_MAX);
+        alternative->details[alternative_find_pool(alternative, pools->items[i])].is_recorded = true;
     }
     return 0;
 }
@@ -207,6 +222,21 @@ static const Wafer__Pool *pool_in_file(const struct alternative *alternative, si
     return settings->site->pools[alternative->details[i].terms - settings->pools];
 }
 
+/* A trace that counts GPUs makes each GPU a system, which costs its share of the node's price. */
+static void divide_nodes(struct alternative *alternative, size_t i)
+{
+    struct core_pool *terms = alternative->details[i].terms;
+    Wafer__Platform *platform = alternative->settings->platforms[terms - alternative->settings->pools];
+
+    if (!alternative->details[i].is_recorded || alternative->trace->trace.unit != TRACE_UNIT_GPU ||
+        !platform->hardware || platform->hardware->devices < 2)
+        return;
+    alternative->details[i].node_gpus = platform->hardware->devices;
+    terms->price_micro /= platform->hardware->devices;
+    terms->gpus = 0;
+    machine_keep_one_device(platform);
+}
+
 /* A site file has a pool's size only for Slurm, or in the options of its own agent. */
 static void read_size_in_file(struct alternative *alternative, size_t i)
 {
@@ -248,6 +278,7 @@ static int set_size(struct alternative *alternative, size_t i, const struct opti
              options_pool_prefix(pool->name) ?: pool->name,
              isdigit((unsigned char)pool->name[strlen(pool->name) - 1]) ? "-" : "");
     read_size_in_file(alternative, i);
+    pool->count *= alternative->details[i].node_gpus ?: 1;
     for (size_t n = 0; n < size_count; n++)
         if (strcmp(sizes[n].name, pool->name) == 0)
             pool->count = sizes[n].count;
@@ -255,6 +286,9 @@ static int set_size(struct alternative *alternative, size_t i, const struct opti
         return simulate_fail(errors, EX_USAGE,
                              "the site file does not give the size of pool %s; add --pool %s=COUNT",
                              pool->name, pool->name);
+    if (pool->count > SIMULATE_SYSTEMS_MAX && alternative->details[i].node_gpus)
+        return simulate_fail(errors, EX_USAGE, "pool %s has %u GPUs, and the limit is %d",
+                             pool->name, pool->count, SIMULATE_SYSTEMS_MAX);
     for (size_t n = 0; n < i; n++)
         if (strcmp(alternative->pools[n].prefix, pool->prefix) == 0)
             return simulate_fail(errors, EX_USAGE,
@@ -319,7 +353,7 @@ static int set_faults(struct alternative *alternative, size_t i,
         return exit;
     if (request->faults && fault_factor_parse(request->faults, &factor.micro, &diag) < 0)
         return simulate_fail(errors, EX_USAGE, "%s", diag.text);
-    if (request->faults)
+    if (request->faults || request->trace) /* the default of a trace is 0 */
         faults.factor = &factor;
     if (crashes.mtbf_us) /* the checkpoint interval follows it too */
         alternative->details[i].terms->mtbf_us = pool->platform->faults->mtbf->us = crashes.mtbf_us;
@@ -376,11 +410,15 @@ static int read_settings(struct alternative *alternative, struct settings_change
 int alternative_read(struct alternative *alternative, const Wafer__SimulationRequest *request,
                      const struct options_pool *sizes, size_t size_count, struct buffer *errors)
 {
-    int exit = read_settings(alternative,
-                             (struct settings_changes){
-                                 .site = request->site, .pools = sizes, .pool_count = size_count },
-                             errors);
+    struct settings_changes changes = { .site = request->site,
+                                        .pools = sizes,
+                                        .pool_count = size_count };
 
+    if (alternative->trace)
+        changes.users = trace_input_users(alternative->trace);
+    int exit = read_settings(alternative, changes, errors);
+    if (!exit && alternative->trace)
+        exit = take_trace(alternative, errors);
     if (!exit)
         exit = take_jobs(alternative, request, errors);
     take_spellings(alternative, sizes, size_count);
@@ -388,6 +426,8 @@ int alternative_read(struct alternative *alternative, const Wafer__SimulationReq
         exit = change_platforms(alternative, request, errors);
     for (size_t i = 0; !exit && i < request->n_prices; i++)
         exit = set_price(alternative, request->prices[i], errors);
+    for (size_t i = 0; !exit && i < alternative->pool_count; i++)
+        divide_nodes(alternative, i);
     for (size_t i = 0; !exit && i < alternative->pool_count; i++)
         exit = set_size(alternative, i, sizes, size_count, errors)
                    ?: set_faults(alternative, i, request, errors);
@@ -399,6 +439,7 @@ void alternative_done(struct alternative *alternative)
     for (size_t i = 0; i < alternative->spec_count; i++)
         wafer__job_spec__free_unpacked(alternative->specs[i], NULL);
     free(alternative->specs);
+    wafer__job_spec__free_unpacked(alternative->recorded, NULL);
     settings_free(alternative->settings);
     strings_done(&alternative->sets);
     strings_done(&alternative->platform_sets);

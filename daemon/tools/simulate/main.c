@@ -37,6 +37,7 @@ struct work {
     bool shows_progress;
     int64_t began_us;
     _Atomic int64_t shown_us;
+    size_t total_count; /* of runs; with a trace, of the recorded jobs of all runs */
     atomic_size_t done_count;
 };
 
@@ -60,9 +61,17 @@ static void show_progress(struct work *work, size_t done)
     work->shown_us = now_us;
     if (done)
         snprintf(left, sizeof(left), ", %.0f s left",
-                 (double)(now_us - work->began_us) / 1e6 * (double)(work->trial_count - done) /
+                 (double)(now_us - work->began_us) / 1e6 * (double)(work->total_count - done) /
                      (double)done);
-    fprintf(stderr, "\r\033[Kwafer: simulate: %zu of %zu runs%s", done, work->trial_count, left);
+    fprintf(stderr, "\r\033[Kwafer: simulate: %zu of %zu %s%s", done, work->total_count,
+            work->study->trace ? "jobs" : "runs", left);
+}
+
+static void on_progress(void *userdata, size_t count)
+{
+    struct work *work = userdata;
+
+    show_progress(work, work->done_count += count);
 }
 
 static int run_trial(void *userdata, size_t i, struct buffer *room, struct diag *diag)
@@ -73,7 +82,8 @@ static int run_trial(void *userdata, size_t i, struct buffer *room, struct diag 
                       study->first_seed + i % study->seed_count, &work->trials[i],
                       study->seed_count == 1 ? &work->timelines[i] : NULL, diag);
 
-    show_progress(work, ++work->done_count);
+    if (!study->trace)
+        on_progress(work, 1);
     return r;
 }
 
@@ -159,6 +169,9 @@ static int run_study(struct study *study, struct buffer *output)
     struct diag diag;
     int exit = 0;
 
+    work.total_count = count * (study->trace ? study->trace->trace.count : 1);
+    study->on_progress = on_progress;
+    study->userdata = &work;
     for (size_t i = 0; !exit && i < study->alternative_count; i++)
         exit = trial_check(study, &study->alternatives[i], output);
     if (!exit && request->report)

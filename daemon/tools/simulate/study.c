@@ -14,6 +14,7 @@
 #include "model/job_name.h"
 #include "model/relative_time.h"
 #include "plan/price.h"
+#include "simulate/trace_site.h"
 #include "virtual/site.h"
 
 enum {
@@ -21,6 +22,7 @@ enum {
     SEEDS_MAX = 10000,
     JOBS_MAX = 10000,
     JOB_RUNS_MAX = 1000000, /* jobs times seeds times alternatives */
+    RECORDED_RUNS_MAX = 10000000, /* the same for the jobs of a trace */
 };
 
 void study_warn(struct study *study, char *text)
@@ -68,7 +70,7 @@ static int adapt_job(struct study *study, const Wafer__SimulationRequest__Job *j
     if (!spec->workload || spec->program)
         return simulate_fail(errors, EX_DATAERR,
                              "%s: only a job with a workload and no program can be simulated; for "
-                             "the recorded run times of programs, use 'wafer replay'",
+                             "the recorded run times of programs, use --trace or 'wafer replay'",
                              job->file);
     while (spec->n_notify)
         wafer__notify_spec__free_unpacked(spec->notify[--spec->n_notify], NULL);
@@ -164,9 +166,47 @@ static int read_pool_flag(struct pool_table *table, const char *text, struct buf
     return 0;
 }
 
-static int read_pools(const Wafer__SimulationRequest *request, struct pool_table *table,
-                      struct buffer *errors)
+/* A default pool does not count, because its name may be that of a partition by chance. */
+static void list_named_pools(const struct pool_table *table, struct strings *ret)
 {
+    for (size_t i = 0; i < table->count; i++)
+        if (table->rows[i].choices.count)
+            strings_add(ret, text_copy(table->rows[i].base.name));
+    for (size_t i = 0; table->site && i < table->site->n_pools; i++)
+        strings_add(ret, text_copy(table->site->pools[i]->name));
+}
+
+/* Choose the pools of the recorded jobs. A default pool gets the size of the traced machine. */
+static int place_trace(struct study *study, struct pool_table *table, struct buffer *errors)
+{
+    owned(strings_done) struct strings named = { .count = 0 };
+    uint32_t machine = study->trace->trace.machine;
+
+    list_named_pools(table, &named);
+    trace_input_choose_pools(study->trace, &named,
+                             named.count ? named.items[0] : table->rows[0].base.name);
+    for (size_t i = 0; i < table->count; i++) {
+        struct options_pool *base = &table->rows[i].base;
+        if (table->rows[i].choices.count || strcmp(base->name, study->trace->pools.items[0]) != 0)
+            continue;
+        if (!machine)
+            return simulate_fail(errors, EX_USAGE,
+                                 "the trace does not give the size of its cluster; add --pool "
+                                 "%s=PLATFORM:COUNT, as in h100x8:16",
+                                 base->name);
+        if (machine > SIMULATE_SYSTEMS_MAX)
+            return simulate_fail(errors, EX_USAGE,
+                                 "the traced cluster has %" PRIu32 " systems, and the limit of a "
+                                 "pool is %d; use 'wafer replay'",
+                                 machine, SIMULATE_SYSTEMS_MAX);
+        base->count = machine;
+    }
+    return 0;
+}
+
+static int read_pools(struct study *study, struct pool_table *table, struct buffer *errors)
+{
+    const Wafer__SimulationRequest *request = study->request;
     int exit = 0;
 
     if (request->site && settings_read_site(request->site, &table->site, errors) < 0)
@@ -175,6 +215,8 @@ static int read_pools(const Wafer__SimulationRequest *request, struct pool_table
         table->rows[table->count].base = options_default_pools[table->count];
     for (size_t i = 0; !exit && i < request->n_pools; i++)
         exit = read_pool_flag(table, request->pools[i], errors);
+    if (!exit && study->trace)
+        exit = place_trace(study, table, errors);
     wafer__site__free_unpacked(TAKE(table->site), NULL);
     return exit;
 }
@@ -226,7 +268,10 @@ static int add_alternative(struct study *study, const struct pool_table *table,
         strings_add(&alternative->sets,
                     text_copy(choose_item(sets->items, sets->count, &number, "", &label)));
     }
+    alternative->trace = study->trace;
     int exit = alternative_read(alternative, request, sizes, table->count, errors);
+    if (!exit && study->trace)
+        exit = trace_site_complete(study, alternative, errors);
     for (size_t i = 0; !exit && i < request->n_jobs; i++)
         exit = adapt_job(study, request->jobs[i], alternative->specs[i], errors);
     if (!label.length && alternative->pool_count)
@@ -258,6 +303,12 @@ static int read_alternatives(struct study *study, const struct pool_table *table
                              "jobs times seeds times alternatives is %" PRIu64
                              ", and the limit is %d; lower --seeds",
                              runs, JOB_RUNS_MAX);
+    runs = study->trace ? count * study->seed_count * study->trace->trace.count : 0;
+    if (runs > RECORDED_RUNS_MAX)
+        return simulate_fail(errors, EX_USAGE,
+                             "recorded jobs times seeds times alternatives is %" PRIu64
+                             ", and the limit is %d; select fewer jobs with --since and --until",
+                             runs, RECORDED_RUNS_MAX);
     study->alternatives = memory_new(count * sizeof(*study->alternatives));
     while (!exit && study->alternative_count < count)
         exit = add_alternative(study, table, errors);
@@ -305,7 +356,9 @@ static void warn_of_inputs(struct study *study, const struct alternative *altern
         study_warn(study, text_copy(line));
     for (size_t i = 0; i < alternative->warnings.count; i++)
         study_warn(study, text_copy(alternative->warnings.items[i]));
-    if (has_user_rules(alternative->settings->scheduling))
+    if (study->trace)
+        trace_site_warn(study, alternative, has_user_rules(alternative->settings->scheduling));
+    else if (has_user_rules(alternative->settings->scheduling))
         study_warn(study, text_copy("scheduling.yaml has quotas for users, and all simulated jobs "
                                     "belong to you; to model several teams, use projects"));
     for (size_t i = 0; i < alternative->pool_count; i++) {
@@ -341,12 +394,27 @@ static void warn_of_unused(struct study *study, const struct pool_table *table)
         warn_of_inputs(study, &study->alternatives[i]);
 }
 
+static int read_trace(struct study *study, struct buffer *errors)
+{
+    struct diag diag;
+
+    if (!study->request->trace)
+        return 0;
+    int exit = trace_site_check_flags(study->request, errors);
+    if (exit)
+        return exit;
+    exit = trace_input_read(study->request->trace, &study->trace, &diag);
+    return exit ? simulate_fail(errors, exit, "%s", diag.text) : 0;
+}
+
 int study_read(struct study *study, const Wafer__SimulationRequest *request, struct buffer *errors)
 {
     owned(free) struct pool_table *table = NEW(struct pool_table);
     int exit = 0;
 
-    *study = (struct study){ .request = request, .first_seed = 1, .seed_count = SEEDS_DEFAULT };
+    *study = (struct study){ .request = request,
+                             .first_seed = 1,
+                             .seed_count = request->trace ? 1 : SEEDS_DEFAULT };
     for (size_t i = 0; i < request->n_jobs; i++)
         study->job_count += spec_task_count(request->jobs[i]->spec);
     if (study->job_count > JOBS_MAX)
@@ -355,7 +423,8 @@ int study_read(struct study *study, const Wafer__SimulationRequest *request, str
     if ((exit = read_variations(study, errors)) ||
         (exit = read_number("--seeds", request->seeds, 1, SEEDS_MAX, &study->seed_count, errors)) ||
         (exit = read_number("--seed", request->seed, 0, UINT32_MAX, &study->first_seed, errors)) ||
-        (exit = read_injections(study, errors)) || (exit = read_pools(request, table, errors)) ||
+        (exit = read_injections(study, errors)) || (exit = read_trace(study, errors)) ||
+        (exit = read_pools(study, table, errors)) ||
         (exit = read_alternatives(study, table, errors)))
         return exit;
     warn_of_unused(study, table);
@@ -368,6 +437,7 @@ void study_done(struct study *study)
         alternative_done(&study->alternatives[i]);
     free(study->alternatives);
     free(study->injections);
+    trace_input_free(study->trace);
     for (size_t i = 0; i < ELEMENTS(study->variations); i++)
         strings_done(&study->variations[i]);
     strings_done(&study->warnings);

@@ -9,11 +9,16 @@ struct study {
     struct alternative *alternatives;
     size_t alternative_count;
     uint64_t first_seed, seed_count;
-    uint64_t job_count;           /* each task of an array counts */
+    uint64_t job_count;           /* of the job files; each task of an array counts */
+    struct trace_input *trace;    /* or NULL */
     struct injection *injections; /* request->n_injections of them, by time */
     struct strings variations[5]; /* the KEY=VALUE items of each --vary */
     struct strings warnings;
     bool sends_all_heartbeats; /* see virtual/site.h */
+    /* Called from the threads of the trials, when `count` more recorded jobs have ended or were
+     * refused. It may be NULL. */
+    void (*on_progress)(void *userdata, size_t count);
+    void *userdata;
 };
 
 /* Check the request, and read its files. The study borrows it. Returns 0, or an exit code with

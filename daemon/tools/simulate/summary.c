@@ -11,6 +11,7 @@
 #include "plan/estimate.h"
 #include "plan/figure.h"
 #include "plan/total.h"
+#include "simulate/trace_summary.h"
 
 /* One value for each seed that counts. */
 struct sample {
@@ -93,6 +94,8 @@ static Wafer__Simulation__Result *result_new(const struct seeds *seeds, size_t f
         result->succeeded_jobs += sums->jobs - sums->unfinished;
         sample_add(&end, seed, sums->end_s);
         sample_add(&cost, seed, sums->cost);
+        if (!sums->jobs) /* there is only a trace */
+            continue;
         if (!sums->unfinished || sums->allocated_s > 0)
             sample_add(&ettr, seed, sums->useful_s / fmax(sums->allocated_s, 1));
         sample_add(&restarts, seed, sums->restarts);
@@ -242,6 +245,8 @@ static Wafer__Simulation__Alternative *row_new(const struct study *study,
     for (size_t i = 0; i < alternative->spec_count; i++)
         MESSAGE_APPEND(row, jobs, job_new(&finished, i));
     row->all_seeds = all_seeds_new(study, alternative, trials);
+    if (study->trace)
+        row->recorded = trace_summary_new(study, alternative, trials);
     return row;
 }
 
@@ -285,7 +290,7 @@ static uint32_t systems_in(const struct alternative *alternative, const Wafer__J
     return fallback->systems ? fallback->systems->count : terms.systems_count;
 }
 
-/* The times depend on a job's model and size, so the line has the longest of all jobs. */
+/* The times depend on a job's model and size, so the line has the longest of all job files. */
 static char *describe_phases(const struct alternative *alternative, const struct agent_pool *pool)
 {
     double restart_s = 0, save_s = 0, stall_s = 0;
@@ -324,10 +329,15 @@ Wafer__Simulation *summary_new(const struct study *study, const struct trial *tr
         for (size_t n = 0; n < summary->items[i]->n_pools; n++) {
             const struct alternative *alternative = &study->alternatives[i];
             add_assumption(summary, describe_rates(summary, summary->items[i]->pools[n]));
-            add_assumption(summary, describe_phases(alternative, &alternative->pools[n]));
+            if (alternative->spec_count)
+                add_assumption(summary, describe_phases(alternative, &alternative->pools[n]));
+            if (alternative->details[n].is_recorded)
+                add_assumption(summary, trace_summary_describe_pool(alternative, n));
         }
     for (size_t i = 0; i < study->warnings.count; i++)
         MESSAGE_APPEND(summary, warnings, valid_text(study->warnings.items[i]));
+    if (study->trace)
+        trace_summary_complete(study, trials, summary);
     size_t injected = 0;
     for (size_t i = 0; i < study->alternative_count * study->seed_count; i++)
         injected = max_u64(injected, trials[i].injected);

@@ -14,8 +14,6 @@
 #include "model/message.h"
 #include "virtual/site.h"
 
-#define END_US (VIRTUAL_START_US + SIMULATE_DAYS_MAX * DAY_US)
-
 struct observed_job {
     size_t file;
     struct report_past past;
@@ -37,8 +35,10 @@ struct observer {
     struct virtual_site *site;
     struct observed_job *jobs;     /* by job ID */
     const Wafer__JobSpec *refused; /* the job that the core has refused, or NULL */
+    struct trace_run *recorded;    /* or NULL */
     uint64_t settled_count;
-    bool is_done;
+    int64_t until_us; /* of the current virtual_site_run() */
+    bool must_return; /* from it */
 };
 
 /* ---- records ---- */
@@ -144,17 +144,12 @@ static void on_job_ended(struct observer *observer, struct observed_job *job,
     job->has_ended = true;
 }
 
-static void on_record(void *userdata, const Wafer__Record *record)
+static void on_job_record(struct observer *observer, const Wafer__Record *record)
 {
-    struct observer *observer = userdata;
     const struct alternative *alternative = observer->alternative;
     const Wafer__JobState *state = record->job_state;
-
-    if (observer->timeline && record->system)
-        timeline_on_system(observer->timeline, alternative, record);
-    if (!record->job || record->job > observer->study->job_count)
-        return;
     struct observed_job *job = &observer->jobs[record->job];
+
     if (observer->timeline)
         timeline_on_job(observer->timeline, alternative, job->file, &job->timeline_index, record);
     if (record->kind == WAFER__RECORD_KIND__DEPENDENCY_SETTLED)
@@ -171,7 +166,30 @@ static void on_record(void *userdata, const Wafer__Record *record)
     job->is_settled =
         state->state == WAFER__JOB__STATE__HELD || job_state_is_terminal(state->state);
     observer->settled_count += job->is_settled;
-    observer->is_done = observer->settled_count == observer->study->job_count;
+}
+
+static bool is_done(const struct observer *observer)
+{
+    return observer->settled_count == observer->study->job_count &&
+           (!observer->recorded || trace_run_is_done(observer->recorded));
+}
+
+static int64_t next_request_us(const struct observer *observer)
+{
+    return observer->recorded ? trace_run_next_us(observer->recorded) : INT64_MAX;
+}
+
+static void on_record(void *userdata, const Wafer__Record *record)
+{
+    struct observer *observer = userdata;
+
+    if (observer->timeline && record->system)
+        timeline_on_system(observer->timeline, observer->alternative, record);
+    if (record->job && record->job <= observer->study->job_count)
+        on_job_record(observer, record);
+    else if (record->job && observer->recorded)
+        trace_run_on_record(observer->recorded, record);
+    observer->must_return = is_done(observer) || next_request_us(observer) < observer->until_us;
 }
 
 /* ---- requests ---- */
@@ -300,7 +318,7 @@ static int64_t progress_us(const struct alternative *alternative)
     return interval_us;
 }
 
-/* Start the site, and submit all jobs. Returns 0 or an exit code. */
+/* Start the site, and submit the job files. Returns 0 or an exit code. */
 static int begin(struct observer *observer, struct study *warned, struct diag *diag)
 {
     const struct alternative *alternative = observer->alternative;
@@ -308,7 +326,7 @@ static int begin(struct observer *observer, struct study *warned, struct diag *d
     int exit = 0;
 
     *observer->trial = (struct trial){
-        .files = memory_new(alternative->spec_count * sizeof(struct job_sums)),
+        .files = memory_new((alternative->spec_count + 1) * sizeof(struct job_sums)),
         .busy_hours = memory_new((alternative->pool_count + 1) * sizeof(double)),
     };
     observer->jobs = memory_new((observer->study->job_count + 1) * sizeof(*observer->jobs));
@@ -323,6 +341,7 @@ static int begin(struct observer *observer, struct study *warned, struct diag *d
         .lease_us = config.lease_us,
         .progress_us = observer->study->sends_all_heartbeats ? MINUTE_US : progress_us(alternative),
         .sends_all_heartbeats = observer->study->sends_all_heartbeats,
+        .first_recorded_job = alternative->trace ? observer->study->job_count + 1 : 0,
         .on_record = on_record,
         .userdata = observer,
     });
@@ -336,24 +355,47 @@ static void observer_donep(struct observer *observer)
     for (uint64_t id = 1; id <= observer->study->job_count; id++)
         report_past_done(&observer->jobs[id].past);
     free(observer->jobs);
+    trace_run_free(observer->recorded);
     virtual_site_free(observer->site);
     core_free(observer->core);
 }
 
+/* Run the site, and send it the requests of the trace at their times. */
+static int run_until(struct observer *observer, int64_t until_us, struct diag *diag)
+{
+    while (!is_done(observer)) {
+        observer->until_us = min_i64(next_request_us(observer), until_us);
+        observer->must_return = false;
+        int r = virtual_site_run(observer->site, observer->until_us, &observer->must_return, diag);
+        if (r < 0)
+            return r;
+        if (observer->recorded)
+            trace_run_on_time(observer->recorded);
+        if (virtual_site_now_us(observer->site) == until_us)
+            break;
+    }
+    return 0;
+}
+
 static int run_to_end(struct observer *observer, struct diag *diag)
 {
+    const struct trace_input *trace = observer->study->trace;
+    int64_t last_arrival_us = VIRTUAL_START_US + (trace ? trace_input_span_s(trace) : 0) * SECOND_US;
+
+    if (trace)
+        observer->recorded =
+            trace_run_new(observer->study, observer->alternative, observer->core, observer->site);
     for (size_t i = 0; i < observer->study->request->n_injections; i++) {
         const struct injection *next = &observer->study->injections[i];
-        int r = virtual_site_run(observer->site, VIRTUAL_START_US + next->at_us, &observer->is_done,
-                                 diag);
-        if (r < 0 || observer->is_done)
+        int r = run_until(observer, VIRTUAL_START_US + next->at_us, diag);
+        if (r < 0 || is_done(observer))
             return r;
         struct fault_request fault;
         fault_request_init(&fault, next);
         virtual_site_inject(observer->site, &fault.body);
         observer->trial->injected++;
     }
-    return virtual_site_run(observer->site, END_US, &observer->is_done, diag);
+    return run_until(observer, last_arrival_us + SIMULATE_DAYS_MAX * DAY_US, diag);
 }
 
 static void note_open_job(struct observer *observer, const Wafer__JobState *state,
@@ -420,6 +462,15 @@ static void sums_add(struct job_sums *sum, const struct job_sums *part)
     sum->unfinished += part->unfinished;
 }
 
+static void add_recorded(struct trial *trial, const struct observer *observer)
+{
+    trial->recorded = trace_run_finish(observer->recorded);
+    trial->all.end_s = fmax(trial->all.end_s, trial->recorded->end_s);
+    trial->all.cost += trial->recorded->all.cost;
+    for (size_t i = 0; i < observer->alternative->pool_count; i++)
+        trial->busy_hours[i] += trial->recorded->busy_hours[i];
+}
+
 int trial_run(const struct study *study, const struct alternative *alternative, uint64_t seed,
               struct trial *trial, struct timeline *timeline, struct diag *diag)
 {
@@ -434,6 +485,8 @@ int trial_run(const struct study *study, const struct alternative *alternative, 
             close_job(&observer, id);
     for (size_t i = 0; i < alternative->spec_count; i++)
         sums_add(&trial->all, &trial->files[i]);
+    if (observer.recorded)
+        add_recorded(trial, &observer);
     if (timeline) {
         timeline->seed = seed;
         timeline_close(timeline, virtual_site_now_us(observer.site));
@@ -470,6 +523,7 @@ int trial_check(struct study *study, const struct alternative *alternative, stru
 void trial_done(struct trial *trial)
 {
     free(trial->files);
+    trace_result_free(trial->recorded);
     free(trial->busy_hours);
     protobuf_c_message_free_unpacked((ProtobufCMessage *)trial->problem, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include "simulate/study.h"
 #include "simulate/timeline.h"
+#include "simulate/trace_run.h"
 
 /* The sum over some jobs. A job that did not succeed counts until it ended or was held, or else
  * until the simulation stopped. */
@@ -16,7 +17,8 @@ struct job_sums {
 };
 
 struct trial {
-    struct job_sums all;
+    struct job_sums all; /* of the job files; only `end_s` and `cost` include a trace */
+    struct trace_result *recorded; /* NULL without a trace */
     struct job_sums *files;
     double *busy_hours;                     /* system-hours, of each pool of the alternative */
     Wafer__Simulation__Unfinished *problem; /* NULL: all jobs finished */
