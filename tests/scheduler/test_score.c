@@ -71,6 +71,23 @@ START_TEST(usage_counts_half_after_a_half_life)
 }
 END_TEST
 
+/* The order of jobs depends on this rounding. */
+START_TEST(a_decay_rounds_the_whole_product_down)
+{
+    uint64_t seed = 1;
+
+    for (int i = 0; i < 10000; i++) {
+        seed = seed * 6364136223846793005U + 1442695040888963407U;
+        int64_t used_us = (int64_t)(seed >> (1 + i % 50));
+        int64_t halvings_micro = 1 + (int64_t)(seed >> 40);
+        __int128 product = (__int128)(used_us >> halvings_micro / SCORE_ONE) *
+                           score_exp2(halvings_micro % SCORE_ONE);
+        ck_assert_int_eq(score_decayed(used_us, halvings_micro, SCORE_ONE),
+                         (int64_t)(product / SCORE_ONE));
+    }
+}
+END_TEST
+
 /* Two projects with shares 3 and 1, the first with two users. */
 START_TEST(who_used_less_than_his_share_is_before_who_used_more)
 {
@@ -129,6 +146,7 @@ int main(void)
     tcase_add_test(tcase, the_order_wfp_rounds_as_doubles_do);
     tcase_add_test(tcase, halving_is_exact_at_whole_numbers_and_never_rises);
     tcase_add_test(tcase, usage_counts_half_after_a_half_life);
+    tcase_add_test(tcase, a_decay_rounds_the_whole_product_down);
     tcase_add_test(tcase, who_used_less_than_his_share_is_before_who_used_more);
     tcase_add_test(tcase, factors_are_between_nothing_and_one);
     suite_add_tcase(suite, tcase);

@@ -92,16 +92,20 @@ int64_t score_exp2(int64_t x_micro)
     return value >> whole;
 }
 
-int64_t score_decayed(int64_t usage_us, int64_t age_us, int64_t half_life_us)
+struct score_decay score_decay_of(int64_t age_us, int64_t half_life_us)
 {
     if (age_us <= 0)
-        return usage_us;
+        return (struct score_decay){ 0, SCORE_ONE };
     __int128 halvings_micro = (__int128)age_us * SCORE_ONE / half_life_us;
     if (halvings_micro >= 64 * (__int128)SCORE_ONE)
-        return 0;
-    int64_t whole = (int64_t)(halvings_micro / SCORE_ONE);
-    int64_t rest = (int64_t)(halvings_micro % SCORE_ONE);
-    return (int64_t)((__int128)(usage_us >> whole) * score_exp2(rest) / SCORE_ONE);
+        return (struct score_decay){ 0, 0 };
+    return (struct score_decay){ (int64_t)halvings_micro / SCORE_ONE,
+                                 score_exp2((int64_t)halvings_micro % SCORE_ONE) };
+}
+
+int64_t score_decayed(int64_t usage_us, int64_t age_us, int64_t half_life_us)
+{
+    return score_decay_apply(score_decay_of(age_us, half_life_us), usage_us);
 }
 
 /* (used / all used) / (shares / all shares), in millionths; nothing used by anybody is nothing. */

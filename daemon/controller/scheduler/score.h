@@ -43,6 +43,21 @@ int64_t score_wfp(int64_t wait_us, int64_t limit_us, uint32_t systems);
 /* 2^-(x / 1,000,000), in millionths; x >= 0. Never rises with x. */
 int64_t score_exp2(int64_t x_micro);
 
+/* The weight of a usage of some age. Many accounts have usage of the same age. */
+struct score_decay {
+    int64_t halvings; /* whole ones, up to 63 */
+    int64_t factor;   /* for the remaining part of a half-life, in millionths */
+};
+struct score_decay score_decay_of(int64_t age_us, int64_t half_life_us);
+
+static inline int64_t score_decay_apply(struct score_decay decay, int64_t usage_us)
+{
+    int64_t halved_us = usage_us >> decay.halvings;
+
+    /* The same as halved_us * factor / SCORE_ONE, which could overflow. */
+    return halved_us / SCORE_ONE * decay.factor + halved_us % SCORE_ONE * decay.factor / SCORE_ONE;
+}
+
 /* What is left of a usage after so long. */
 int64_t score_decayed(int64_t usage_us, int64_t age_us, int64_t half_life_us);
 

@@ -182,6 +182,7 @@ struct account_day {
 /* Of a project and a user in a pool: accounts.h. */
 struct account {
     char *project, *pool;
+    uint64_t project_hash;
     uid_t uid;
     struct account *next;     /* of the same slot of core->accounts */
     struct account_day *days; /* rising */

@@ -38,6 +38,7 @@ static struct account *account_get(struct core *core, const char *project, uid_t
             return account;
     struct account *account = NEW(struct account);
     account->project = text_copy(project);
+    account->project_hash = hash64(project, strlen(project));
     account->pool = text_copy(pool);
     account->uid = uid;
     account->share = SCORE_ONE; /* who has used nothing */
@@ -460,33 +461,65 @@ static uint32_t shares_of(const struct core *core, const char *project, bool of_
     return 1;
 }
 
-/* Each day as if all of it had been used at its end; today as it is. */
-static int64_t decayed_usage(const struct core *core, const struct account *account)
+/* The decay of each past day, for one computation of the shares. Each day counts as if all of it had
+ * been used at its end. */
+struct decays {
+    const struct core *core;
+    int64_t today;
+    size_t count;                           /* the entries that have been computed */
+    struct score_decay items[ACCOUNT_DAYS]; /* from today backwards */
+};
+
+static struct score_decay compute_decay(const struct core *core, int64_t day)
+{
+    return score_decay_of(core->now_us - (day + 1) * DAY_US, core->score.half_life_us);
+}
+
+/* An idle account keeps older days, and a clock that was set back leaves days in the future. */
+static struct score_decay decay_of(struct decays *decays, int64_t day)
+{
+    int64_t ago = decays->today - day;
+
+    if (ago < 0 || ago >= ACCOUNT_DAYS)
+        return compute_decay(decays->core, day);
+    for (; decays->count <= (size_t)ago; decays->count++)
+        decays->items[decays->count] =
+            compute_decay(decays->core, decays->today - (int64_t)decays->count);
+    return decays->items[ago];
+}
+
+static int64_t decayed_usage(struct decays *decays, const struct account *account)
 {
     struct account_sum running = { 0, 0, 0, 0 };
     int64_t sum_us = 0;
 
-    add_running(core, account, INT64_MIN, &running);
+    add_running(decays->core, account, INT64_MIN, &running);
     for (size_t i = account->day_count; i-- > 0;) {
-        int64_t age_us = core->now_us - (account->days[i].day + 1) * DAY_US;
-        sum_us += score_decayed(account->days[i].system_us, age_us, core->score.half_life_us);
+        const struct score_decay decay = decay_of(decays, account->days[i].day);
+        if (!decay.factor) /* nothing is left of the earlier days either */
+            break;
+        sum_us += score_decay_apply(decay, account->days[i].system_us);
     }
     return sum_us + (int64_t)running.system_us;
 }
 
-/* Equal projects get equal numbers: there are few. */
-static size_t project_number(struct account *const *accounts, const struct score_account *scores,
-                             size_t count, size_t *projects)
+/* Equal projects get equal numbers. `firsts` has an account of each project so far. */
+static size_t project_number(const struct account **firsts, size_t *count,
+                             const struct account *account)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(accounts[i]->project, accounts[count]->project) == 0)
-            return scores[i].project;
-    return (*projects)++;
+    for (size_t i = 0; i < *count; i++)
+        if (firsts[i]->project_hash == account->project_hash &&
+            strcmp(firsts[i]->project, account->project) == 0)
+            return i;
+    firsts[*count] = account;
+    return (*count)++;
 }
 
 void accounts_compute_shares(struct core *core, const char *pool)
 {
-    size_t count = 0, capacity = 0, score_capacity = 0, projects = 0, cursor = 0;
+    size_t count = 0, capacity = 0, score_capacity = 0, first_capacity = 0, projects = 0, cursor = 0;
+    struct decays decays = { .core = core, .today = day_of(core->now_us) };
+    owned(free) const struct account **firsts = NULL;
     owned(free) struct account **accounts = NULL;
     owned(free) struct score_account *scores = NULL;
 
@@ -496,13 +529,14 @@ void accounts_compute_shares(struct core *core, const char *pool)
                 continue;
             ARRAY_RESERVE(accounts, count, capacity);
             ARRAY_RESERVE(scores, count, score_capacity);
+            ARRAY_RESERVE(firsts, projects, first_capacity);
             accounts[count] = account;
             scores[count] = (struct score_account){
-                .project = project_number(accounts, scores, count, &projects),
+                .project = project_number(firsts, &projects, account),
                 .project_shares = shares_of(core, account->project, false, 0),
                 .user_shares =
                     shares_of(core, account->project, true, core_user_uid(core, account->uid)),
-                .usage_us = decayed_usage(core, account)
+                .usage_us = decayed_usage(&decays, account)
             };
             count++;
         }
