@@ -104,6 +104,13 @@ priced met && run 0 pilot import met "$trial" --arm candidate &&
     reports met '.checks[4].result == "PASS" and .runs[0].restarts == 1'
 ok 'each condition of an external candidate can be met'
 
+new ported planned_runs=10 'baseline.costs=[]' 'candidate.costs=[{category: porting, once: 20000 EUR}]' &&
+    run 0 pilot import ported "$trial" --arm candidate && run 0 pilot import ported "$gpus" --arm baseline &&
+    reports ported '(.candidate | .planned_known_cost - .planned_cost | round) >= 20000' &&
+    run 0 pilot report ported && out_has 'planned runs cost' && out_has 'With the costs that are known for only one pool' &&
+    run 0 pilot report met && ! out_has 'known for only one pool'
+ok 'a cost that only one arm has gives a second figure'
+
 priced open 'job={project: trials}' && with_drills open 2.25 &&
     reports open '.verdict == "CONDITIONAL" and (.reasons | length == 1 and (.[0] | test("unclassified")))' &&
     run 0 pilot report open && out_has 'Data class: none' && run 0 pilot report met && out_has 'Data class: internal'

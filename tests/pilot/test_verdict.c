@@ -167,6 +167,9 @@ START_TEST(site_rates_win_and_an_unknown_cost_is_left_out_of_both_arms)
     ck_assert(!report->candidate->has_total_cost);
     assert_close(report->candidate->compared_cost, 70 + 5 - 10);
     assert_close(report->baseline->compared_cost, 189 - 10);
+    double runs = report->pilot->spec->planned_runs;
+    assert_close(report->candidate->planned_known_cost, runs * (70 + 5 - 10));
+    assert_close(report->baseline->planned_known_cost, runs * 189);
 }
 END_TEST
 

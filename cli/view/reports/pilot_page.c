@@ -35,6 +35,24 @@ static void print_effort(struct document *document, const Wafer__PilotSpec *spec
                   number(result->compared_cost, MONEY).text, spec->budget->currency);
 }
 
+/* The comparison omits a category that only one arm has, although it may reverse the result. */
+static void print_known_costs(struct document *document, const Wafer__PilotReport *report)
+{
+    const Wafer__PilotSpec *spec = report->pilot->spec;
+    double own = VALUE(report->candidate, planned_known_cost),
+           other = VALUE(report->baseline, planned_known_cost);
+    double added = own - VALUE(report->candidate, planned_cost) + other -
+                   VALUE(report->baseline, planned_cost);
+
+    if (added >= 0.5)
+        document_line(document, STYLE_NONE,
+                      "With the costs that are known for only one pool, they cost %s %s, which is "
+                      "%s %s %s.",
+                      number(own, WHOLE).text, spec->budget->currency,
+                      number(fabs(own - other), WHOLE).text, spec->budget->currency,
+                      own > other ? "more" : "less");
+}
+
 static void print_comparison(struct document *document, const Wafer__PilotReport *report)
 {
     const Wafer__PilotSpec *spec = report->pilot->spec;
@@ -50,6 +68,7 @@ static void print_comparison(struct document *document, const Wafer__PilotReport
             number(spec->planned_runs, WHOLE).text, number(own, WHOLE).text, spec->budget->currency,
             spec->candidate->pool, number(fabs(own - other), WHOLE).text, spec->budget->currency,
             own > other ? "more" : "less", spec->baseline->pool);
+    print_known_costs(document, report);
 }
 
 static void print_projection(struct document *document, const Wafer__PilotCheck *check,

@@ -298,6 +298,10 @@ void costs_add(Wafer__PilotReport *report, struct arm *candidate, struct arm *ba
            rival = VALUE(report->baseline, compared_cost);
     PUT(report->candidate, planned_cost, planned * VALUE(report->candidate, compared_cost));
     PUT(report->baseline, planned_cost, planned * rival);
+    PUT(report->candidate, planned_known_cost,
+        planned * cost_of(&own, &candidate->mean, known_categories(&own) | compared));
+    PUT(report->baseline, planned_known_cost,
+        planned * cost_of(&other, &baseline->mean, known_categories(&other) | compared));
     PUT(report->candidate, break_even_per_hour, break_even_price(own, candidate, compared, rival));
     warn_of_sizes(report, &other, candidate, baseline, compared);
     warn_of_bases(report, &own.rates[COMPUTE], &other.rates[COMPUTE]);
