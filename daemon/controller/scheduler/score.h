@@ -54,8 +54,9 @@ static inline int64_t score_decay_apply(struct score_decay decay, int64_t usage_
 {
     int64_t halved_us = usage_us >> decay.halvings;
 
-    /* The same as halved_us * factor / SCORE_ONE, which could overflow. */
-    return halved_us / SCORE_ONE * decay.factor + halved_us % SCORE_ONE * decay.factor / SCORE_ONE;
+    if ((uint64_t)halved_us <= UINT64_MAX / SCORE_ONE) /* a 128-bit division is slow */
+        return (int64_t)((uint64_t)halved_us * (uint64_t)decay.factor / SCORE_ONE);
+    return (int64_t)((__int128)halved_us * decay.factor / SCORE_ONE);
 }
 
 /* What is left of a usage after so long. */

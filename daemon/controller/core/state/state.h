@@ -187,6 +187,7 @@ struct account {
     struct account *next;     /* of the same slot of core->accounts */
     struct account_day *days; /* rising */
     size_t day_count, day_capacity;
+    int64_t most_day_us; /* no day has more system_us */
     /* live, or following from jobs */
     size_t jobs;
     uint64_t systems;

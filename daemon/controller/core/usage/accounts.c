@@ -161,10 +161,13 @@ static void usage_state(const struct account *account, const struct account_day 
     }
 }
 
-static void rehash(struct core *core, const struct account *account, struct account_day *day)
+/* After each change of a day. */
+static void rehash(struct core *core, struct account *account, struct account_day *day)
 {
     struct usage_state state;
 
+    if (day->system_us > account->most_day_us)
+        account->most_day_us = day->system_us;
     usage_state(account, day, &state);
     hash_replace(core, &day->hash, &state.message.base);
 }
@@ -480,6 +483,8 @@ static struct score_decay decay_of(struct decays *decays, int64_t day)
 {
     int64_t ago = decays->today - day;
 
+    if ((uint64_t)ago < decays->count)
+        return decays->items[ago];
     if (ago < 0 || ago >= ACCOUNT_DAYS)
         return compute_decay(decays->core, day);
     for (; decays->count <= (size_t)ago; decays->count++)
@@ -496,7 +501,7 @@ static int64_t decayed_usage(struct decays *decays, const struct account *accoun
     add_running(decays->core, account, INT64_MIN, &running);
     for (size_t i = account->day_count; i-- > 0;) {
         const struct score_decay decay = decay_of(decays, account->days[i].day);
-        if (!decay.factor) /* nothing is left of the earlier days either */
+        if (!decay.factor || !(account->most_day_us >> decay.halvings)) /* nothing is left of the earlier days either */
             break;
         sum_us += score_decay_apply(decay, account->days[i].system_us);
     }
