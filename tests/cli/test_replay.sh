@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 50
+plan 53
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -109,10 +109,27 @@ last_with_shares '{uid: 1002, shares: 100}' 3 &&
 ok "a user's share applies to that user of a table"
 
 last_with_shares '{project: nlp, shares: 100}' 4 &&
-    err_has 'does not apply shares that name a project' &&
+    err_has 'shares that name a project (only in a simulation)' &&
     last_with_shares '{project: nlp, uid: 1002, shares: 100}' 4 &&
-    err_has 'does not apply shares that name a project'
+    err_has 'shares that name a project (only in a simulation)'
 ok "shares that name a project give a warning"
+
+mkdir ignored
+printf '%s\n' 'apiVersion: wafer/v1' 'kind: Scheduling' 'serial: 1' 'qos: {low: p3}' 'preempt: {by: p1, of: p3}' \
+    'half_life: 1d' 'quotas: [{every: user, systems: 2, default_limit: 1h, array: 5}]' >ignored/scheduling.yaml
+chmod 644 ignored/scheduling.yaml
+alone replay --systems 4 --policies ignored three.swf
+exits 0 && [ "$(grep -c warning err)" -eq 1 ] && err_has "'wafer simulate --trace FILE'" &&
+    err_has 'quotas (add --quotas POOL); qos (use --priorities); half_life (add --order policy); preempt, default_limit (only in a simulation); array (a trace lacks the data)'
+ok "one warning names each key that the replay ignores, and what applies it"
+
+alone replay --systems 4 --policies ignored --quotas gpu --order policy three.swf
+exits 0 && err_has 'scheduling.yaml: qos (use --priorities); preempt'
+ok "a key that an option applies is not in that warning"
+
+out_has 'skipped 1: rejected by a quota (39.5% of the system-hours)' &&
+    alone replay --systems 2 three.swf && out_has 'too large for a pool of 2 (39.5% of the system-hours)'
+ok "skipped jobs have their share of the hours" # 150 of 380 system-seconds
 
 alone replay --systems 4 --policies nowhere users.swf
 exits 66 && err_has 'nowhere/scheduling.yaml does not exist' && echo 'order: quickest' >>policies/scheduling.yaml &&

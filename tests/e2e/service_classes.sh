@@ -183,7 +183,7 @@ run 64 replay --systems 4 --quotas gpu "$folder/trace.csv" && err_has 'requires 
     run 64 replay --systems 4 --priorities debgu=p1 "$folder/trace.csv" && err_has "QOS or queue 'debgu'" &&
     rules 'every: user, uid: 1' && run 65 replay --systems 4 --policies "$folder/policies" --quotas gpu "$folder/trace.csv" &&
     example scavenger && run 0 replay --systems 4 --policies "$folder/policies" --quotas gpu "$folder/trace.csv" &&
-    err_has 'does not apply system_hours' && err_has 'does not preempt'
+    err_has 'preempt, system_hours'
 ok 'replay: it refuses bad input, and names what it does not simulate'
 cut -d, -f1-5 "$folder/trace.csv" >"$folder/anonymous.csv"
 rules 'every: user, max_systems: 2' &&

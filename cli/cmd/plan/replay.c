@@ -304,15 +304,17 @@ static void print_people(const struct command *command, const Wafer__Replay *rep
         for (size_t i = 0; i < replay->n_items; i++) /* by size: once for all rules of one */
             if (replay->items[i]->too_wide &&
                 (i == 0 || replay->items[i]->systems != replay->items[i - 1]->systems))
-                output_line(command, "  skipped %s: too large for a pool of %" PRIu32,
+                output_line(command, "  skipped %s: too large for a pool of %" PRIu32 " (%.1f%% of the system-hours)",
                             units_grouped(replay->items[i]->too_wide).text,
-                            replay->items[i]->systems);
+                            replay->items[i]->systems, replay->items[i]->too_wide_ppm / 1e4);
         /* With a `pending` quota, the runs may differ. */
         for (size_t i = 0; i < replay->n_items; i++)
             if (replay->items[i]->over_quota && replay->n_items == 1)
-                output_line(command, "  skipped %s: rejected by a quota", units_grouped(replay->items[i]->over_quota).text);
+                output_line(command, "  skipped %s: rejected by a quota (%.1f%% of the system-hours)",
+                            units_grouped(replay->items[i]->over_quota).text, replay->items[i]->over_quota_ppm / 1e4);
             else if (replay->items[i]->over_quota)
-                output_line(command, "  skipped %s in row %zu: rejected by a quota", units_grouped(replay->items[i]->over_quota).text, i + 1);
+                output_line(command, "  skipped %s in row %zu: rejected by a quota (%.1f%% of the system-hours)",
+                            units_grouped(replay->items[i]->over_quota).text, i + 1, replay->items[i]->over_quota_ppm / 1e4);
         if (replay->failures)
             print_failures(command, replay);
     }

@@ -130,6 +130,11 @@ void answer_add(Wafer__Replay *answer, const struct trace *trace,
     run->too_wide = result->too_wide;
     run->has_over_quota = options->classes && options->classes->pool;
     run->over_quota = result->over_quota;
+    double all_s = measured->all.system_seconds + result->too_wide_system_s + result->over_quota_system_s;
+    run->has_too_wide_ppm = true;
+    run->too_wide_ppm = (uint32_t)rounded(result->too_wide_system_s / all_s, 1e6);
+    run->has_over_quota_ppm = run->has_over_quota;
+    run->over_quota_ppm = (uint32_t)rounded(result->over_quota_system_s / all_s, 1e6);
     run->users = measured->users;
     if (measured->users) {
         run->has_fairness_ppm = run->has_worst_slowdown_milli = true;

@@ -308,10 +308,12 @@ static void submit(struct drive *drive, bool pass)
 
     if (!ever_fits(drive, job)) {
         drive->result->too_wide++;
+        drive->result->too_wide_system_s += trace_system_s(job);
         return;
     }
     if (drive->classes && !classes_submit(drive->classes, at)) {
         drive->result->over_quota++;
+        drive->result->over_quota_system_s += trace_system_s(job);
         return;
     }
     drive->alive++;

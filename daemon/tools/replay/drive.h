@@ -70,6 +70,7 @@ struct replay_result {
     uint64_t passes;
     uint64_t too_wide;               /* jobs that need more than there is: left out */
     uint64_t over_quota;             /* jobs that a quota rejects: left out */
+    double too_wide_system_s, over_quota_system_s; /* the recorded work of those jobs */
     uint64_t failures;               /* of systems, while there were jobs */
     uint64_t restarts;               /* of jobs, after a failure */
     uint64_t lost_system_s;          /* that ran after the last checkpoint before a failure */

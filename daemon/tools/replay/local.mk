@@ -8,6 +8,7 @@ libreplay_a_SOURCES = \
   daemon/tools/replay/drive.c daemon/tools/replay/drive.h \
   daemon/tools/replay/failure_terms.c daemon/tools/replay/failure_terms.h \
   daemon/tools/replay/failures.c daemon/tools/replay/failures.h \
+  daemon/tools/replay/ignored_keys.c daemon/tools/replay/ignored_keys.h \
   daemon/tools/replay/lines.c daemon/tools/replay/lines.h \
   daemon/tools/replay/measure.c daemon/tools/replay/measure.h \
   daemon/tools/replay/options.c daemon/tools/replay/options.h \

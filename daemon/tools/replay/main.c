@@ -22,6 +22,7 @@
 #include "model/message.h"
 #include "replay/answer.h"
 #include "replay/failures.h"
+#include "replay/ignored_keys.h"
 #include "replay/measure.h"
 #include "replay/options.h"
 #include "replay/pool.h"
@@ -311,37 +312,24 @@ static int read_policies(const char *dir, struct policies *ret)
     return 0;
 }
 
-/* Match the shares to the users of the trace, and warn of the shares that name a project. */
+/* Match the shares to the users of the trace. */
 static void match_shares(struct policies *policies, const struct trace *trace)
 {
-    bool names_project = false;
-
     for (size_t i = 0; i < policies->usage.share_count; i++) {
         const Wafer__Share *share = policies->file->shares[i];
-        names_project |= *policies->shares[i].project != '\0';
         if (!share->has_uid || !trace->user_count) /* in SWF, the user's number is the uid */
             continue;
         owned(free) char *name = share->user ? text_copy(share->user) : text_format("%u", share->uid);
         policies->shares[i].uid = classes_user_number(trace, name);
     }
-    if (names_project)
-        fputs("wafer: warning: a replay does not apply shares that name a project; "
-              "'wafer simulate' does\n",
-              stderr);
 }
 
-static void warn_of_unsimulated(const Wafer__Scheduling *file)
+static void warn_of_ignored(const struct options *options, const Wafer__Scheduling *file)
 {
-    bool has_others = false;
+    owned(free) char *text = file ? ignored_keys_text(file, options) : NULL;
 
-    for (size_t i = 0; i < file->n_quotas; i++) {
-        const Wafer__QuotaRule *rule = file->quotas[i];
-        has_others |= rule->system_hours || rule->budget || rule->storage || rule->has_array;
-    }
-    if (has_others)
-        fputs("wafer: warning: a replay does not apply system_hours, budget, storage or array\n", stderr);
-    if (file->preempt)
-        fputs("wafer: warning: a replay does not preempt jobs\n", stderr);
+    if (text)
+        fprintf(stderr, "wafer: warning: %s\n", text);
 }
 
 /* A rule for users or projects does not apply to a job for which the trace names none. */
@@ -388,7 +376,6 @@ static int read_classes(const struct options *options, const struct trace *trace
         fwrite(buffer_data(&lines), 1, lines.length, stdout);
         return fail(EX_DATAERR, "--policies: the policy file is invalid");
     }
-    warn_of_unsimulated(policies->file);
     return 0;
 }
 
@@ -499,6 +486,7 @@ int main(int argc, char **argv)
         exit = read_trace(&options, &trace);
     if (exit)
         return exit;
+    warn_of_ignored(&options, policies.file);
     if (!options.backfill_count)
         options.backfill[options.backfill_count++] = policies.schedule.backfill;
     if (!options.order_count)
