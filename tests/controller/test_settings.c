@@ -237,13 +237,13 @@ START_TEST(a_missing_user_stops_only_a_check_and_the_reload_that_adds_the_name)
     write_file("roles.yaml", "apiVersion: wafer/v1\nkind: Roles\nserial: 1\nroles: [{name: a, own: "
                              "[submit]}]\nbindings: [{role: a, users: [gone]}]\n");
     ck_assert_int_eq(settings_read(path, &settings, &errors, NULL), -EINVAL);
-    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ false, names, 1, false }),
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ .names = names, .name_count = 1 }),
                      -EINVAL);
     buffer_done(&errors);
-    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ false, names, 2, false }),
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ .names = names, .name_count = 2 }),
                      0);
     settings = settings_free(settings);
-    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ true, NULL, 0, false }),
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ .is_start = true }),
                      0);
     ck_assert_ptr_nonnull(strstr(settings->warnings, "user \"gone\""));
 }

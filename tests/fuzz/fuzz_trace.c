@@ -70,10 +70,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
     struct trace_job jobs[] = { { .run_s = 500000, .request_s = 500000, .systems = 40 },
                                 { .submit_s = 9, .run_s = 9, .request_s = 9, .systems = 60 } };
     const struct trace two = { .jobs = jobs, .count = ELEMENTS(jobs) };
+    const struct trace_options options = { .per_gpu = true, .uses_states = true, .jobs_max = 100 };
     struct trace trace;
 
     check_failures(bytes, size, &two);
-    if (trace_read_per_gpu(file_of(bytes, size), "trace", &trace, NULL) == 0) {
+    if (trace_read_with(file_of(bytes, size), "trace", &options, &trace, NULL) == 0) {
         check_trace(&trace);
         trace_done(&trace);
     }

@@ -33,6 +33,7 @@ EXTRA_DIST += \
   tests/fuzz/corpus/trace/alloc_tres \
   tests/fuzz/corpus/trace/failures \
   tests/fuzz/corpus/trace/philly \
+  tests/fuzz/corpus/trace/states \
   tests/fuzz/corpus/trace/swf \
   tests/fuzz/corpus/trace/swf.gz
 

@@ -21,16 +21,16 @@ static const struct {
     int cause; /* TRACE_CAUSES: it is a job */
     struct trace_job job;
 } lines[] = {
-    { JOB("1", "0", "100", "4", "8", "200"), TRACE_CAUSES, { 1, 0, 100, 200, 8, 8, 7, 2, 0, 3, 0 } },
-    { JOB("2", "5", "100", "8", "4", "200"), TRACE_CAUSES, { 2, 5, 100, 200, 4, 8, 7, 2, 0, 3, 0 } },
-    { JOB("3", "5", "100", "8", "-1", "200"), TRACE_CAUSES, { 3, 5, 100, 200, 8, 8, 7, 2, 0, 3, 0 } },
-    { JOB("4", "5", "100", "8", "0", "200"), TRACE_CAUSES, { 4, 5, 100, 200, 8, 8, 7, 2, 0, 3, 0 } },
-    { JOB("5", "5", "200", "1", "1", "100"), TRACE_CAUSES, { 5, 5, 100, 100, 1, 1, 7, 2, 0, 3, 0 } },
-    { JOB("6", "5", "10.9", "1", "1", "20"), TRACE_CAUSES, { 6, 5, 10, 20, 1, 1, 7, 2, 0, 3, 0 } },
-    { "  7 5 -1 9 1 -1 -1 1 20 -1 1 -1 -1 -1 -1", TRACE_CAUSES, { 7, 5, 9, 20, 1, 1, 0, 0, 0, 0, 0 } },
+    { JOB("1", "0", "100", "4", "8", "200"), TRACE_CAUSES, { 1, 0, 100, 200, 8, 8, 7, 2, 0, 3, 0, false, 0 } },
+    { JOB("2", "5", "100", "8", "4", "200"), TRACE_CAUSES, { 2, 5, 100, 200, 4, 8, 7, 2, 0, 3, 0, false, 0 } },
+    { JOB("3", "5", "100", "8", "-1", "200"), TRACE_CAUSES, { 3, 5, 100, 200, 8, 8, 7, 2, 0, 3, 0, false, 0 } },
+    { JOB("4", "5", "100", "8", "0", "200"), TRACE_CAUSES, { 4, 5, 100, 200, 8, 8, 7, 2, 0, 3, 0, false, 0 } },
+    { JOB("5", "5", "200", "1", "1", "100"), TRACE_CAUSES, { 5, 5, 100, 100, 1, 1, 7, 2, 0, 3, 0, false, 0 } },
+    { JOB("6", "5", "10.9", "1", "1", "20"), TRACE_CAUSES, { 6, 5, 10, 20, 1, 1, 7, 2, 0, 3, 0, false, 0 } },
+    { "  7 5 -1 9 1 -1 -1 1 20 -1 1 -1 -1 -1 -1", TRACE_CAUSES, { 7, 5, 9, 20, 1, 1, 0, 0, 0, 0, 0, false, 0 } },
     { "7\t5 -1 9 1 -1 -1 1 20 -1 1 8 -1 -1 0 \t\r\n",
       TRACE_CAUSES,
-      { 7, 5, 9, 20, 1, 1, 8, 0, 0, 0, 0 } },
+      { 7, 5, 9, 20, 1, 1, 8, 0, 0, 0, 0, false, 0 } },
     { JOB("8", "5", "10", "-1", "-1", "20"), TRACE_NO_SYSTEMS, { 0 } },
     { JOB("8", "5", "10", "0", "0", "20"), TRACE_NO_SYSTEMS, { 0 } },
     { JOB("8", "5", "0", "1", "1", "20"), TRACE_NO_RUN, { 0 } },
@@ -63,6 +63,7 @@ static void check_job(const struct trace_job *job, const struct trace_job *wante
     ck_assert_uint_eq(job->user, wanted->user);
     ck_assert_uint_eq(job->project, wanted->project);
     ck_assert_uint_eq(job->queue, wanted->queue);
+    ck_assert_int_eq(job->lacks_limit, wanted->lacks_limit);
 }
 
 START_TEST(a_line_is_a_job_or_is_left_out_for_a_cause)
@@ -170,9 +171,9 @@ START_TEST(the_philly_csv_counts_from_its_first_job)
                                  "2017-10-09 07:01:55,5.0,1,1.0\n"
                                  "2017-10-09 07:01:55,5.0,1,1.0,b,c\n");
     static const struct trace_job jobs[] = {
-        { 3, 0, 2951, 2951, 16, 16, 0, 2, 0, 0, 0 },
-        { 2, 86400, 66, 66, 1, 1, 0, 1, 0, 0, 0 },
-        { 4, 86400, 10, 10, 1, 1, 0, 1, 0, 0, 0 },
+        { 3, 0, 2951, 2951, 16, 16, 0, 2, 0, 0, 0, true, 0 },
+        { 2, 86400, 66, 66, 1, 1, 0, 1, 0, 0, 0, true, 0 },
+        { 4, 86400, 10, 10, 1, 1, 0, 1, 0, 0, 0, true, 0 },
     };
 
     ck_assert_int_eq(trace_read(fd, "philly", &trace, NULL), 0);

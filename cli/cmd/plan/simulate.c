@@ -57,9 +57,10 @@ static void suggest_replay(const struct command *command, const char *path)
     ssize_t length = fd < 0 ? -1 : pread(fd, text, LIMIT_JOB_FILE_BYTES, 0);
 
     if (length > 0 && !memmem(text, (size_t)length, key, strlen(key)))
-        message_note(command,
-                     "%s is not a job file; for a trace of recorded jobs, use --trace or 'wafer replay'",
-                     path);
+        message_note(
+            command,
+            "%s is not a job file; for a trace of recorded jobs, use --trace or 'wafer replay'",
+            path);
 }
 
 static int add_job(const struct command *command, size_t target, struct flag_values sets,

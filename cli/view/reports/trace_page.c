@@ -99,8 +99,8 @@ static void print_table(const struct command *command, const Wafer__Simulation *
         { "ALTERNATIVE", 0, 0, false }, { titles[grouping], 8, 0, false },
         { "JOBS", 0, 2, true },         { "WAIT", 0, 0, true },
         { "95TH", 0, 0, true },         { "UTIL", 0, 0, true },
-        { "JOB-COST", 0, 1, true },     { "TOTAL", 0, 0, true },
-        { "RESTARTS", 0, 3, true },     { "REQUEUED", 0, 4, true },
+        { "JOB-COST", 0, 3, true },     { "TOTAL", 0, 0, true },
+        { "RESTARTS", 0, 4, true },     { "REQUEUED", 0, 1, true },
         { "REFUSED", 0, 0, true },      { "TIMED-OUT", 0, 0, true },
         { "UNFINISHED", 0, 0, true },
     };

@@ -150,9 +150,9 @@ static size_t select_rules(const struct classes *classes, const struct trace_job
 {
     const char *pool = classes->rules->pool;
     char room[TRACE_NUMBER_SIZE];
-    const char *names[] = {
-        [QUOTA_PROJECT] = trace_name(classes->trace->labels, job->project, room), [QUOTA_QUEUE] = pool
-    };
+    const char *names[] = { [QUOTA_PROJECT] =
+                                trace_name(classes->trace->labels, job->project, room),
+                            [QUOTA_QUEUE] = pool };
     size_t count = 0;
 
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {

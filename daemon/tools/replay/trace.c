@@ -112,7 +112,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
 {
     if (entry->width > UINT32_MAX || entry->run_s > TRACE_SPAN_MAX_S ||
         entry->request_s > TRACE_SPAN_MAX_S || entry->submit_s > TRACE_LENGTH_MAX_S ||
-        entry->id < 0) {
+        entry->delay_s > TRACE_SPAN_MAX_S || entry->id < 0) {
         trace_malformed(trace, line, "a value is out of range");
         return;
     }
@@ -145,6 +145,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
         .qos = name_number(entry->qos),
         .memory_mib = memory_mib(entry),
         .lacks_limit = entry->lacks_limit || entry->request_s <= 0,
+        .delay_s = (uint32_t)entry->delay_s,
     };
 }
 
@@ -238,8 +239,8 @@ static int read_lines(struct lines *lines, const char *name, struct trace *trace
                : r;
 }
 
-static int read_file(int fd, const char *name, const struct trace_options *options, struct trace *ret,
-                     struct diag *diag)
+int trace_read_with(int fd, const char *name, const struct trace_options *options, struct trace *ret,
+                    struct diag *diag)
 {
     owned(lines_close) struct lines *lines = NULL;
     bool is_table = false;
@@ -263,12 +264,7 @@ static int read_file(int fd, const char *name, const struct trace_options *optio
 
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag)
 {
-    return read_file(fd, name, &(struct trace_options){ .per_gpu = false }, ret, diag);
-}
-
-int trace_read_per_gpu(int fd, const char *name, struct trace *ret, struct diag *diag)
-{
-    return read_file(fd, name, &(struct trace_options){ .per_gpu = true }, ret, diag);
+    return trace_read_with(fd, name, &(struct trace_options){ .per_gpu = false }, ret, diag);
 }
 
 static int check_usable(const struct trace *trace, const char *path, struct diag *diag)
@@ -287,7 +283,10 @@ static int check_usable(const struct trace *trace, const char *path, struct diag
         return diag_fail(diag, -EBADMSG, "the trace contains no usable jobs: line %llu %s",
                          (unsigned long long)trace->omissions[cause].line, why);
     }
-    return trace->count ? 0 : diag_fail(diag, -EBADMSG, "the trace contains no jobs");
+    if (trace->count)
+        return 0;
+    return diag_fail(diag, -EBADMSG, "the trace contains no jobs%s",
+                     trace->has_steps ? "; an ID such as 7.0 is a job step" : "");
 }
 
 int trace_load(const char *path, const struct trace_options *options, struct trace *ret,
@@ -300,7 +299,7 @@ int trace_load(const char *path, const struct trace_options *options, struct tra
         diag_fail(diag, -errno, "%s: %s", path, strerror(errno));
         return EX_NOINPUT;
     }
-    int r = read_file(fd, is_stdin ? "standard input" : path, options, ret, diag);
+    int r = trace_read_with(fd, is_stdin ? "standard input" : path, options, ret, diag);
     if (r == 0 && (r = check_usable(ret, path, diag)) < 0)
         trace_done(ret);
     if (r == -E2BIG)

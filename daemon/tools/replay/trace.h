@@ -35,6 +35,7 @@ struct trace_job {
     uint32_t project;    /* as in the log, or an index in `labels` from 1; 0: unknown */
     uint32_t qos;        /* an index in `labels` from 1; 0: unknown */
     bool lacks_limit;    /* the log has none, so request_s is the run time */
+    uint32_t delay_s;    /* from its submission to Eligible; only with `uses_states` */
 };
 
 enum trace_cause {
@@ -61,9 +62,8 @@ enum trace_unit { TRACE_UNIT_UNKNOWN, TRACE_UNIT_NODE, TRACE_UNIT_GPU };
 
 struct trace_options {
     bool per_gpu;   /* each GPU is a system */
-    bool is_strict; /* a malformed line is an error */
-    /* A job of a table arrives at Eligible, and is left out if that is unknown or the job has not
-     * ended. */
+    bool is_strict; /* a malformed line is an error of trace_load() */
+    /* Read Eligible, and leave out a job of a table if that is unknown or the job has not ended. */
     bool uses_states;
     size_t jobs_max; /* 0: there is no limit */
 };
@@ -77,6 +77,7 @@ struct trace {
     int64_t origin_s;  /* the Unix time at which submit_s is 0; 0: not said */
     enum trace_unit unit;
     bool ignores_gpus; /* the unit is a node, but AllocTRES gives some job's GPUs */
+    bool has_steps;    /* rows were ignored as Slurm job steps */
     struct trace_omission omissions[TRACE_CAUSES];
     char **queues; /* names, where the log has names; of number 1 and on */
     size_t queue_count, queue_capacity;
@@ -90,8 +91,11 @@ struct trace {
  * -EBADMSG  it is cut short or damaged, or nothing that this reads
  * -ERANGE   together its jobs run for longer than can be counted */
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag);
-/* The same, but each GPU is a system. -EBADMSG also if the trace has no column for GPUs */
-int trace_read_per_gpu(int fd, const char *name, struct trace *ret, struct diag *diag);
+/* The same, with options.
+ * -EBADMSG  also with `per_gpu`, if the trace has no column for GPUs
+ * -E2BIG    it has more than `jobs_max` jobs */
+int trace_read_with(int fd, const char *name, const struct trace_options *options, struct trace *ret,
+                    struct diag *diag);
 /* Read the file that a command line names; "-" is standard input. A trace without a usable job is
  * an error. Returns 0 or an exit code, which is EX_USAGE only for more than `jobs_max` jobs. */
 int trace_load(const char *path, const struct trace_options *options, struct trace *ret,

@@ -11,6 +11,7 @@
 /* A job as the log has it; -1 is "not said". */
 struct trace_entry {
     int64_t id, submit_s, run_s, request_s, systems, width, user, queue, memory_kib, project, qos;
+    int64_t delay_s;
     bool lacks_limit;
 };
 

@@ -155,7 +155,8 @@ static struct trace_table *read_header(const struct line *line, char separator,
     csv_set_space_func(&table->parser, is_blank);
     feed(table, line);
     for (enum column i = 0; i < COLUMNS; i++) {
-        table->places[i] = find_column(table, i == SYSTEMS && options->per_gpu ? per_gpu_names : names[i]);
+        table->places[i] =
+            find_column(table, i == SYSTEMS && options->per_gpu ? per_gpu_names : names[i]);
         if (i >= ELIGIBLE && !options->uses_states)
             table->places[i] = -1;
         if (table->places[i] >= 0) {
@@ -352,7 +353,7 @@ static enum column read_times(const struct trace_table *table, struct trace_entr
         int64_t eligible_s = parse_time(field(table, ELIGIBLE));
         if (eligible_s < 0)
             return ELIGIBLE;
-        entry->submit_s = max_i64(entry->submit_s, eligible_s);
+        entry->delay_s = max_i64(eligible_s - entry->submit_s, 0);
     }
     if (table->titles[RUN]) {
         entry->run_s = parse_seconds(field(table, RUN));
@@ -375,6 +376,13 @@ static enum column read_times(const struct trace_table *table, struct trace_entr
     return entry->request_s < 0 ? limit : COLUMNS;
 }
 
+/* A spreadsheet's error values begin like a comment. */
+static bool is_comment(const char *first_field)
+{
+    return *first_field == '#' &&
+           !keyword_in(first_field, "#N/A #REF! #VALUE! #NAME? #DIV/0! #NUM! #NULL!");
+}
+
 /* Why `uses_states` leaves the row out, or TRACE_CAUSES. */
 static enum trace_cause state_omission(const struct trace_table *table)
 {
@@ -389,7 +397,7 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
 
     while (filled && !*table->fields[filled - 1])
         filled--;
-    if (!filled || table->fields[0][0] == '#')
+    if (!filled || is_comment(table->fields[0]))
         return;
     bool is_misaligned = table->is_sacct && table->count != table->header_count;
     for (int i = 0; i < COLUMNS; i++)
@@ -404,6 +412,7 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
     bool is_step = (!*field(table, QUEUE) || parse_number(id) < 0) && strspn(id, "0123456789") &&
                    id[strspn(id, "0123456789_+")] == '.' &&
                    keyword_in(table->titles[SYSTEMS], "NNodes AllocNodes AllocTRES");
+    trace->has_steps |= is_step;
     if (is_step || strcmp(field(table, SUBMIT), table->titles[SUBMIT]) == 0)
         return; /* a Slurm job step, or a repeated header */
     enum trace_cause omission = trace->options.uses_states ? state_omission(table) : TRACE_CAUSES;
@@ -417,7 +426,8 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
     enum column bad = entry.systems < 0 ? SYSTEMS : read_times(table, &entry);
     if (bad != COLUMNS) {
         trace_malformed(trace, line, "invalid %.20s \"%.30s\"%s", table->titles[bad],
-                        field(table, bad), bad == SUBMIT || bad == ELIGIBLE ? "; use YYYY-MM-DD HH:MM:SS" : "");
+                        field(table, bad),
+                        bad == SUBMIT || bad == ELIGIBLE ? "; use YYYY-MM-DD HH:MM:SS" : "");
         return;
     }
     if (trace->unit == TRACE_UNIT_NODE && !trace->ignores_gpus)

@@ -167,7 +167,8 @@ static int take_trace(struct alternative *alternative, struct buffer *errors)
         if (!use_pool(alternative, pools->items[i], true))
             return simulate_fail(errors, EX_USAGE, "the jobs use more than %d pools",
                                  OPTIONS_POOLS_MAX);
-        alternative->details[alternative_find_pool(alternative, pools->items[i])].is_recorded = true;
+        alternative->details[alternative_find_pool(alternative, pools->items[i])].is_recorded =
+            true;
     }
     return 0;
 }
@@ -226,7 +227,8 @@ static const Wafer__Pool *pool_in_file(const struct alternative *alternative, si
 static void divide_nodes(struct alternative *alternative, size_t i)
 {
     struct core_pool *terms = alternative->details[i].terms;
-    Wafer__Platform *platform = alternative->settings->platforms[terms - alternative->settings->pools];
+    Wafer__Platform *platform =
+        alternative->settings->platforms[terms - alternative->settings->pools];
 
     if (!alternative->details[i].is_recorded || alternative->trace->trace.unit != TRACE_UNIT_GPU ||
         !platform->hardware || platform->hardware->devices < 2)

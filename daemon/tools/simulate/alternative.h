@@ -33,8 +33,8 @@ struct alternative {
     Wafer__JobSpec *recorded; /* what the jobs of the trace have in common, or NULL */
 };
 
-/* Complete an alternative that has its policies, fallback, trace and sets. `sizes` are the pools of the
- * command line. Returns 0, or an exit code with lines in `errors`. */
+/* Complete an alternative that has its policies, fallback, trace and sets. `sizes` are the pools of
+ * the command line. Returns 0, or an exit code with lines in `errors`. */
 int alternative_read(struct alternative *alternative, const Wafer__SimulationRequest *request,
                      const struct options_pool *sizes, size_t size_count, struct buffer *errors);
 void alternative_done(struct alternative *alternative);

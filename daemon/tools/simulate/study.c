@@ -21,7 +21,7 @@ enum {
     SEEDS_DEFAULT = 20,
     SEEDS_MAX = 10000,
     JOBS_MAX = 10000,
-    JOB_RUNS_MAX = 1000000, /* jobs times seeds times alternatives */
+    JOB_RUNS_MAX = 1000000,       /* jobs times seeds times alternatives */
     RECORDED_RUNS_MAX = 10000000, /* the same for the jobs of a trace */
 };
 

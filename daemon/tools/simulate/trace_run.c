@@ -17,13 +17,14 @@
 /* The messages at a job's start and end take time. It gets so many steps less, so that it ends just
  * before its recorded end, which may be its limit. */
 #define SPARED_STEPS 2
-/* An estimate is raised this long before it expires, which is after the end of an undisturbed run. */
+/* An estimate is raised this long before it expires, which is after the end of an undisturbed run.
+ */
 #define RAISE_AHEAD_US 1000
 
 struct recorded_job {
-    struct timer raise; /* set while it runs with an estimate */
-    int64_t estimate_us; /* its limit, if that is only an estimate; else 0 */
-    int64_t wait_us;     /* for its first start */
+    struct timer raise;                    /* set while it runs with an estimate */
+    int64_t estimate_us;                   /* its limit, if that is only an estimate; else 0 */
+    int64_t wait_us;                       /* for its first start */
     int64_t requeued_us, held_us, left_us; /* the last is the end of its latest attempt */
     int64_t cost_micro;
     uint32_t attempts;
@@ -58,6 +59,11 @@ static int64_t arrival_us(const struct trace_run *run, size_t i)
     return VIRTUAL_START_US + trace_input_arrival_s(run->input, i) * SECOND_US;
 }
 
+static int64_t eligible_us(const struct trace_run *run, size_t i)
+{
+    return arrival_us(run, i) + run->input->trace.jobs[i].delay_s * SECOND_US;
+}
+
 static size_t pool_of(const struct trace_run *run, size_t i)
 {
     return alternative_find_pool(run->alternative,
@@ -78,8 +84,9 @@ static void set_loss(struct trace_run *run, struct recorded_job *job, enum trace
 
     job->loss = (uint8_t)loss;
     if (!*example)
-        *example = text_format("job %" PRIu64 ": %s%s%s", run->input->trace.jobs[index_of(run, job)].id,
-                               reason, detail ? ": " : "", detail ?: "");
+        *example =
+            text_format("job %" PRIu64 ": %s%s%s", run->input->trace.jobs[index_of(run, job)].id,
+                        reason, detail ? ": " : "", detail ?: "");
 }
 
 static void set_ended(struct trace_run *run, struct recorded_job *job)
@@ -109,7 +116,7 @@ static void add_attempt(struct trace_run *run, struct recorded_job *job, int64_t
     if (job->attempts++)
         job->requeued_us += granted_us - job->left_us;
     else
-        job->wait_us = granted_us - arrival_us(run, i);
+        job->wait_us = granted_us - eligible_us(run, i);
     job->left_us = ended_us;
     job->held_us += ended_us - granted_us;
     job->cost_micro += cost_micro;
@@ -126,7 +133,7 @@ void trace_run_on_record(struct trace_run *run, const Wafer__Record *record)
 
     if (attempt)
         add_attempt(run, job, attempt->granted_us, attempt->ended_us, attempt->cost_micro);
-    if (!state)
+    if (!state || job->has_ended)
         return;
     expect_raise(run, job, state);
     if (record->kind != WAFER__RECORD_KIND__JOB_ENDED) {
@@ -204,6 +211,7 @@ static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t 
     Wafer__SystemsSpec systems = *spec.systems;
     Wafer__Count steps = *workload.steps;
     Wafer__Limit limit = WAFER__LIMIT__INIT;
+    Wafer__ZonedTime begin = WAFER__ZONED_TIME__INIT;
     Wafer__Priority named = WAFER__PRIORITY__INIT;
     Wafer__SubmitRequest body = WAFER__SUBMIT_REQUEST__INIT;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -211,11 +219,13 @@ static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t 
     steps.value = (uint64_t)(job->run_s * SECOND_US / RECORDED_STEP_US - SPARED_STEPS);
     systems.count = job->systems;
     limit.us = job->request_s * SECOND_US;
+    begin.us = eligible_us(run, i);
     named.value = priority;
     workload.steps = &steps;
     spec.workload = &workload;
     spec.systems = &systems;
     spec.limit = job->lacks_limit ? NULL : &limit;
+    spec.begin = job->delay_s ? &begin : NULL;
     spec.priority = priority ? &named : NULL;
     spec.project = project;
     spec.queue = (char *)run->alternative->pools[pool_of(run, i)].name;
@@ -230,6 +240,18 @@ static void refuse(struct trace_run *run, struct recorded_job *job, const char *
 {
     set_loss(run, job, LOSS_REFUSED, reason, NULL);
     set_ended(run, job);
+}
+
+/* The stored job has the priority and the limit that the policy has given it. */
+static void take_defaults(struct trace_run *run, struct recorded_job *job)
+{
+    const ProtobufCBinaryData packed = core_live_facts(run->core, job->id).spec;
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, packed.len, packed.data);
+
+    job->level = (uint8_t)priority_level(spec->priority ? spec->priority->value : PRIORITY_DEFAULT);
+    if (!spec->limit)
+        set_estimate(run, job, run->input->trace.jobs[index_of(run, job)].run_s * SECOND_US);
+    wafer__job_spec__free_unpacked(spec, NULL);
 }
 
 static void submit(struct trace_run *run, size_t i)
@@ -252,10 +274,9 @@ static void submit(struct trace_run *run, size_t i)
         refuse(run, job, response->error->message);
     } else {
         job->id = id;
-        if (!needs_operator || !update(run, job, "priority=p0"))
-            job->level = (uint8_t)priority_level(response->job->priority);
-        if (!response->job->has_limit_s)
-            set_estimate(run, job, recorded->run_s * SECOND_US);
+        if (needs_operator)
+            update(run, job, "priority=p0");
+        take_defaults(run, job);
     }
     wafer__response__free_unpacked(response, NULL);
 }
@@ -296,8 +317,10 @@ static void close_job(struct trace_run *run, struct recorded_job *job)
 {
     const Wafer__JobState *state = core_live_facts(run->core, job->id).state;
     int64_t now_us = virtual_site_now_us(run->site);
-    const struct core_pool *pool = run->alternative->details[pool_of(run, index_of(run, job))].terms;
-    Wafer__Job *view = run->result->examples[LOSS_UNFINISHED] ? NULL : core_view(run->core, job->id);
+    const struct core_pool *pool =
+        run->alternative->details[pool_of(run, index_of(run, job))].terms;
+    Wafer__Job *view =
+        run->result->examples[LOSS_UNFINISHED] ? NULL : core_view(run->core, job->id);
 
     if (state->n_systems) {
         double hours = (double)(now_us - state->granted_us) / (double)HOUR_US;

@@ -1,5 +1,8 @@
-/* trace_run — the recorded jobs in one trial. It submits each at its time and as its user, and takes
- * all figures from the core's records.
+/* trace_run — the recorded jobs in one trial. It submits each at its time and as its user, and
+ * takes all figures from the core's records.
+ *
+ * A job that became eligible later gets that time as its `begin`. It then keeps its place in the
+ * queue, as a job with a dependency does. Its wait counts from that time.
  *
  * A job that has no recorded limit is submitted without one, so that the policy's default applies.
  * If there is no default, its run time becomes its limit, which the scheduler needs as an estimate.

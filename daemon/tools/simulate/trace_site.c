@@ -201,10 +201,10 @@ void trace_site_warn(struct study *study, const struct alternative *alternative,
 
     if (bad->count) {
         owned(free) char *why = trace_cause_text(trace, TRACE_MALFORMED);
-        study_warn(study, text_format("line %llu of the trace %s; such lines are skipped, and "
-                                      "there are %llu",
-                                      (unsigned long long)bad->line, why,
-                                      (unsigned long long)bad->count));
+        study_warn(study,
+                   text_format("line %llu of the trace %s; such lines are skipped, and "
+                               "there are %llu",
+                               (unsigned long long)bad->line, why, (unsigned long long)bad->count));
     }
     warn_of_units(study, alternative);
     warn_of_parties(study, alternative->settings, has_user_quotas);

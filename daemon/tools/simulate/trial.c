@@ -380,7 +380,8 @@ static int run_until(struct observer *observer, int64_t until_us, struct diag *d
 static int run_to_end(struct observer *observer, struct diag *diag)
 {
     const struct trace_input *trace = observer->study->trace;
-    int64_t last_arrival_us = VIRTUAL_START_US + (trace ? trace_input_span_s(trace) : 0) * SECOND_US;
+    int64_t last_arrival_us =
+        VIRTUAL_START_US + (trace ? trace_input_span_s(trace) : 0) * SECOND_US;
 
     if (trace)
         observer->recorded =

@@ -17,7 +17,7 @@ struct job_sums {
 };
 
 struct trial {
-    struct job_sums all; /* of the job files; only `end_s` and `cost` include a trace */
+    struct job_sums all;           /* of the job files; only `end_s` and `cost` include a trace */
     struct trace_result *recorded; /* NULL without a trace */
     struct job_sums *files;
     double *busy_hours;                     /* system-hours, of each pool of the alternative */

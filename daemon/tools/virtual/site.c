@@ -269,13 +269,14 @@ static void start_agent(struct virtual_site *site, struct virtual_host *host)
     if (host->agent)
         send_last_heartbeat(site, host);
     agent_free(host->agent);
-    host->agent = agent_new(&(struct agent_config){ .host = host->pool->name,
-                                                    .boot_id = boot_id,
-                                                    .pools = host->pool,
-                                                    .pool_count = 1,
-                                                    .seed = site->config.seed,
-                                                    .progress_us = site->config.progress_us,
-                                                    .first_recorded_job = site->config.first_recorded_job });
+    host->agent =
+        agent_new(&(struct agent_config){ .host = host->pool->name,
+                                          .boot_id = boot_id,
+                                          .pools = host->pool,
+                                          .pool_count = 1,
+                                          .seed = site->config.seed,
+                                          .progress_us = site->config.progress_us,
+                                          .first_recorded_job = site->config.first_recorded_job });
     host->must_restart = false;
     lease_grant(&host->lease, site->config.lease_us);
     connect_host(site, host);

@@ -21,10 +21,10 @@ struct virtual_config {             /* the site borrows all of it */
     const struct agent_pool *pools; /* one without systems gets no host */
     size_t pool_count;
     uint64_t seed;
-    uid_t uid;                 /* of the requests */
-    int64_t lease_us;          /* as in the core */
-    int64_t progress_us;       /* between the progress messages of a job within one phase */
-    bool sends_all_heartbeats; /* to test that the result is the same */
+    uid_t uid;                   /* of the requests */
+    int64_t lease_us;            /* as in the core */
+    int64_t progress_us;         /* between the progress messages of a job within one phase */
+    bool sends_all_heartbeats;   /* to test that the result is the same */
     uint64_t first_recorded_job; /* as in engine/agent.h */
     void (*on_record)(void *userdata, const Wafer__Record *record);
     void *userdata;
