@@ -37,3 +37,23 @@ policy() {
     mkdir -p "$1" &&
         printf 'apiVersion: wafer/v1\nkind: %s\nserial: 1\n%s\n' "$3" "$4" >"$1/$2.yaml"
 }
+
+# ---- traces ----
+
+# jobs_in FILE ROW...: a trace as sacct prints it. A row has the user, project, queue, QOS, minutes after 08:00,
+# run time, limit and GPUs.
+jobs_in() {
+    file=$1 && shift
+    echo 'JobIDRaw|User|Account|Partition|QOS|Submit|Elapsed|Timelimit|AllocTRES' >"$file"
+    printf '%s\n' "$@" | awk '{ printf "%d|%s|%s|%s|%s|2026-10-05T%02d:%02d:00|%s|%s|gres/gpu=%d\n",
+        NR, $1, $2, $3, $4, 8 + int($5 / 60), $5 % 60, $6, $7, $8 }' >>"$file"
+}
+on_gpus() { simulate --per-gpu --pool h100x8:8 --trace "$@"; } # FILE OPTION...
+scheduling() { policy "$1" scheduling Scheduling "$2"; }       # DIRECTORY LINES
+
+# figures FILTER: the filter is true of the first alternative's recorded jobs. `about` allows for the time of messages.
+figures() {
+    holds "def about(\$wanted): (. - \$wanted | fabs) < 0.1;
+        def project(\$name): .projects[] | select(.name == \$name);
+        row.recorded | $1"
+}
