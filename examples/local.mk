@@ -55,6 +55,7 @@ example_files = \
   examples/scheduling/debug.yaml \
   examples/scheduling/owners.yaml \
   examples/scheduling/scavenger.yaml \
+  examples/simulate/jobs.txt \
   examples/simulate/month.yaml \
   examples/simulate/pretrain.yaml \
   examples/simulate/tune.yaml
