@@ -25,6 +25,7 @@ figures '[.projects[].cost * 100 | round] == [4865, 1200, 200, 400]' && # a has 
 ok 'each GPU costs its share of the node, and the job without a limit completes'
 
 on_gpus paper.txt --policies preempt --price h100x8=48 && figures 'project("b").cost | about(24)' &&
+    on_gpus paper.txt --policies preempt --price h100x8=3 && holds '.warnings | any(test("price of one GPU"))' &&
     on_gpus paper.txt --policies preempt --set platform.phases.save_s_per_1e9=100 &&
     figures 'project("b").mean_wait_s | about(100)' &&
     on_gpus paper.txt --policies preempt --vary checkpoint.on_stop=false,true &&

@@ -59,7 +59,7 @@ static void suggest_replay(const struct command *command, const char *path)
     if (length > 0 && !memmem(text, (size_t)length, key, strlen(key)))
         message_note(
             command,
-            "%s is not a job file; for a trace of recorded jobs, use --trace or 'wafer replay'",
+            "%s is not a job file; for a trace of recorded jobs, use 'wafer replay' or --trace",
             path);
 }
 

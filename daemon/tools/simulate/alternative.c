@@ -233,6 +233,11 @@ static void divide_nodes(struct alternative *alternative, size_t i)
     if (!alternative->details[i].is_recorded || alternative->trace->trace.unit != TRACE_UNIT_GPU ||
         !platform->hardware || platform->hardware->devices < 2)
         return;
+    if (price_is_of_one_device(platform, terms->price_micro))
+        strings_add(&alternative->warnings,
+                    text_format("the price of pool %s looks like the price of one GPU; it must be "
+                                "for all %u of a node, also with --per-gpu",
+                                terms->name, platform->hardware->devices));
     alternative->details[i].node_gpus = platform->hardware->devices;
     terms->price_micro /= platform->hardware->devices;
     terms->gpus = 0;

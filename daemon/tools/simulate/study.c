@@ -70,7 +70,7 @@ static int adapt_job(struct study *study, const Wafer__SimulationRequest__Job *j
     if (!spec->workload || spec->program)
         return simulate_fail(errors, EX_DATAERR,
                              "%s: only a job with a workload and no program can be simulated; for "
-                             "the recorded run times of programs, use --trace or 'wafer replay'",
+                             "the recorded run times of programs, use 'wafer replay' or --trace",
                              job->file);
     while (spec->n_notify)
         wafer__notify_spec__free_unpacked(spec->notify[--spec->n_notify], NULL);
