@@ -230,8 +230,8 @@ static void divide_nodes(struct alternative *alternative, size_t i)
     Wafer__Platform *platform =
         alternative->settings->platforms[terms - alternative->settings->pools];
 
-    if (!alternative->details[i].is_recorded || alternative->trace->trace.unit != TRACE_UNIT_GPU ||
-        !platform->hardware || platform->hardware->devices < 2)
+    if (!alternative->details[i].is_recorded || !platform->hardware ||
+        platform->hardware->devices < 2)
         return;
     if (price_is_of_one_device(platform, terms->price_micro))
         strings_add(&alternative->warnings,
@@ -433,7 +433,8 @@ int alternative_read(struct alternative *alternative, const Wafer__SimulationReq
         exit = change_platforms(alternative, request, errors);
     for (size_t i = 0; !exit && i < request->n_prices; i++)
         exit = set_price(alternative, request->prices[i], errors);
-    for (size_t i = 0; !exit && i < alternative->pool_count; i++)
+    bool counts_gpus = alternative->trace && alternative->trace->trace.unit == TRACE_UNIT_GPU;
+    for (size_t i = 0; !exit && counts_gpus && i < alternative->pool_count; i++)
         divide_nodes(alternative, i);
     for (size_t i = 0; !exit && i < alternative->pool_count; i++)
         exit = set_size(alternative, i, sizes, size_count, errors)

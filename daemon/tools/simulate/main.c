@@ -71,7 +71,7 @@ static void on_progress(void *userdata, size_t count)
 {
     struct work *work = userdata;
 
-    show_progress(work, work->done_count += count);
+    show_progress(work, atomic_fetch_add(&work->done_count, count) + count);
 }
 
 static int run_trial(void *userdata, size_t i, struct buffer *room, struct diag *diag)

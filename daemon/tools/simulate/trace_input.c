@@ -12,7 +12,7 @@
 #include "base/number.h"
 #include "base/timestamp.h"
 
-#define DAY_S (DAY_US / SECOND_US)
+#define DAY_S 86400
 
 /* The owner of the jobs without a user. Users who have no account here get the following IDs. */
 #define UNNAMED_UID UINT32_C(2000000000)
