@@ -18,9 +18,10 @@ ok 'a wait counts from Eligible, and a job that has not ended is skipped'
 run 0 -o json replay --systems 1 states.txt && holds '.jobs == 6 and .omissions == []'
 ok 'a replay still ignores those columns'
 
-printf '%s\n' 'Submit,Eligible,Elapsed,NNodes,Account' 0,0,600,1,a 1,300,600,1,b 2,2,600,1,c >order.csv
-simulate --trace order.csv --pool 1 && figures '[.projects[].mean_wait_s | round] == [0, 300, 1198]'
-ok 'a job that becomes eligible later keeps its place in the queue'
+printf '%s\n' 'Submit,Eligible,Elapsed,NNodes,Account' 0,0,600,1,a 1,300,600,1,b 2,2,600,1,c 5000,6000,600,1,d >order.csv
+simulate --trace order.csv --pool 1 && figures '[.projects[].mean_wait_s | round] == [0, 300, 1198, 0]' &&
+    holds '(row.result.end_s.mean | round) == 6600'
+ok 'a job that becomes eligible later keeps its place in the queue, and does not start early'
 
 selects() { # COUNT OPTION...
     count=$1 && shift && simulate --pool 4 --trace "$@" && holds ".trace.jobs == $count"

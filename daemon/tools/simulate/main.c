@@ -170,15 +170,16 @@ static int run_study(struct study *study, struct buffer *output)
     int exit = 0;
 
     work.total_count = count * (study->trace ? study->trace->trace.count : 1);
-    study->on_progress = on_progress;
-    study->userdata = &work;
     for (size_t i = 0; !exit && i < study->alternative_count; i++)
         exit = trial_check(study, &study->alternatives[i], output);
     if (!exit && request->report)
         exit = check_report(request->report, output);
     if (exit)
         return exit;
+    study->on_progress = on_progress;
+    study->userdata = &work;
     int r = run_all(&work, &diag);
+    study->userdata = NULL;
     if (work.shows_progress)
         fputs("\r\033[K", stderr);
     if (r < 0)
