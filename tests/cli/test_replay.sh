@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 53
+plan 54
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -74,6 +74,10 @@ alone replay --systems 4 bad.swf
 exits 0 && out_has 'skipped 2: is not a valid job record (field 2 is missing or not a number); first at line 4: 4 x' &&
     out_has 'skipped 1: has no run time; first at line 6'
 ok "lines that are no jobs are counted by cause, with the first"
+
+alone replay -o plain --systems 4 bad.swf
+exits 0 && err_has 'warning: skipped 2: is not a valid job record' && [ "$(wc -l <out)" -eq 1 ]
+ok "with -o plain, a warning counts them"
 
 alone replay --strict --systems 4 bad.swf
 exits 65 && err_has 'bad.swf:4:'

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "cli/client/helper.h"
+#include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
@@ -323,8 +324,13 @@ static void print_people(const struct command *command, const Wafer__Replay *rep
         print_queues(command, replay->items[0]);
 }
 
-static void print_plain(const Wafer__Replay *replay)
+/* The records have no column for the skipped lines of the trace, so those go to stderr. */
+static void print_plain(const struct command *command, const Wafer__Replay *replay)
 {
+    for (size_t i = 0; i < replay->n_omissions; i++)
+        message_note(command, "warning: skipped %s: %s; first at line %" PRIu64,
+                     units_grouped(replay->omissions[i]->jobs).text, replay->omissions[i]->cause,
+                     replay->omissions[i]->line);
     for (size_t i = 0; i < replay->n_items; i++) {
         const Wafer__ReplayRun *run = replay->items[i];
         struct record record = { 0 };
@@ -355,7 +361,7 @@ int run_replay(const struct command *command)
         return exit;
     Wafer__Replay *replay = (Wafer__Replay *)answer;
     if (command->format == FORMAT_PLAIN)
-        print_plain(replay);
+        print_plain(command, replay);
     else if (!output_document(command, &replay->base))
         print_people(command, replay);
     wafer__replay__free_unpacked(replay, NULL);
