@@ -71,6 +71,28 @@ selects 3 sheet.txt && holds '.warnings == []' &&
     sed '2,$s/|/.0|/' states.txt >steps.txt && run 65 simulate --trace steps.txt --pool 1 && err_has 'is a job step'
 ok "a spreadsheet's error in place of an ID is no comment, and IDs that look like steps are named"
 
+jobs_in named.txt 'ann vision gpu normal 0 01:00:00 02:00:00 4'
+scheduling capped 'order: policy
+quotas: [{every: user, pools: [gpu], systems: 2}]
+shares: [{project: vison, shares: 4}]'
+on_gpus named.txt --policies capped &&
+    holds '.warnings | any(test("quota for pool gpu has no effect")) and any(test("project vison, which has no"))' &&
+    sed -i 's/vison/vision/' capped/scheduling.yaml &&
+    simulate --per-gpu --pool gpu=h100x8:8 --trace named.txt --policies capped &&
+    holds '.warnings == []' &&
+    figures '.all.refused.jobs == 1'
+ok 'a rule for an absent pool or project gives a warning'
+
+jobs_in mixed.txt 'ann vision gpu normal 0 01:00:00 02:00:00 4' 'ann vision cpu normal 0 01:00:00 02:00:00 1'
+simulate --per-gpu --pool gpu=h100x8:8 --pool cpu=cpu:8 --trace mixed.txt &&
+    figures '.all.refused.jobs == 1 and (.utilisation * 100 | about(50))'
+ok 'a pool of CPUs, which refuses its jobs, does not lower the utilisation'
+
+printf '%s\n' 'JobID           JobName  Partition    Account  AllocCPUS      State ExitCode' \
+    '------------ ---------- ---------- ---------- ---------- ---------- --------' \
+    '1                 train        gpu     vision          4  COMPLETED      0:0' >fixed.txt
+refuses 65 'add -P' --trace fixed.txt --pool 4
+
 # The input never ends, so the command can only return by refusing it.
 endless() { # HEADER ROW
     { echo "$1" && yes "$2"; } | "$top_builddir/wafer" simulate --trace - --pool 4 >out 2>err

@@ -280,8 +280,9 @@ static int check_usable(const struct trace *trace, const char *path, struct diag
         if (!trace->omissions[cause].count)
             continue;
         owned(free) char *why = trace_cause_text(trace, cause);
-        return diag_fail(diag, -EBADMSG, "the trace contains no usable jobs: line %llu %s",
-                         (unsigned long long)trace->omissions[cause].line, why);
+        return diag_fail(diag, -EBADMSG, "the trace contains no usable jobs: line %llu %s%s",
+                         (unsigned long long)trace->omissions[cause].line, why,
+                         cause == TRACE_MALFORMED ? "; if it is from sacct, add -P there" : "");
     }
     if (trace->count)
         return 0;

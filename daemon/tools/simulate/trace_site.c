@@ -159,6 +159,71 @@ static void warn_of_parties(struct study *study, const struct settings *settings
                                     "names no project; sacct calls that column Account"));
 }
 
+static bool lacks_pool(const struct alternative *alternative, const char *name)
+{
+    return name && alternative_find_pool(alternative, name) == alternative->pool_count;
+}
+
+/* The first pool of a quota that applies to none of the simulated pools, or NULL. */
+static const char *find_absent_pool(const struct alternative *alternative)
+{
+    const Wafer__Scheduling *file = alternative->settings->scheduling;
+
+    for (size_t i = 0; file && i < file->n_quotas; i++) {
+        const Wafer__QuotaRule *rule = file->quotas[i];
+        size_t absent_count = 0;
+        while (absent_count < rule->n_pools && lacks_pool(alternative, rule->pools[absent_count]))
+            absent_count++;
+        if (rule->n_pools && absent_count == rule->n_pools)
+            return rule->pools[0];
+        if (lacks_pool(alternative, rule->queue))
+            return rule->queue;
+    }
+    return NULL;
+}
+
+static bool lacks_project(const struct study *study, const char *name)
+{
+    const struct strings *names = &study->trace->projects.names;
+
+    for (size_t i = 0; name && i < names->count; i++)
+        if (strcmp(names->items[i], name) == 0)
+            return false;
+    return name && names->count <= TRACE_GROUPS_MAX;
+}
+
+/* The first project of a rule that has no recorded job, or NULL. */
+static const char *find_absent_project(const struct study *study, const Wafer__Scheduling *file)
+{
+    for (size_t i = 0; file && i < file->n_quotas; i++)
+        if (lacks_project(study, file->quotas[i]->project))
+            return file->quotas[i]->project;
+    for (size_t i = 0; file && i < file->n_shares; i++)
+        if (lacks_project(study, file->shares[i]->project))
+            return file->shares[i]->project;
+    return NULL;
+}
+
+/* A rule that matches nothing would look like one that changes no wait. */
+static void warn_of_unmatched_rules(struct study *study, const struct alternative *alternative)
+{
+    const struct strings *projects = &study->trace->projects.names;
+    const char *policies = alternative->policies ?: "default";
+    const char *pool = find_absent_pool(alternative);
+    const char *project = find_absent_project(study, alternative->settings->scheduling);
+    bool has_projects = projects->count > 1 || *projects->items[0];
+
+    if (pool)
+        study_warn(study,
+                   text_format("with policies %s, a quota for pool %s has no effect, because "
+                               "that pool is not simulated; name it, as in --pool %s=COUNT",
+                               policies, pool, pool));
+    if (project && has_projects)
+        study_warn(study, text_format("with policies %s, a rule names project %s, which has no "
+                                      "recorded job",
+                                      policies, project));
+}
+
 static void warn_of_qos(struct study *study, const struct alternative *alternative)
 {
     const struct trace *trace = &study->trace->trace;
@@ -208,5 +273,6 @@ void trace_site_warn(struct study *study, const struct alternative *alternative,
     }
     warn_of_units(study, alternative);
     warn_of_parties(study, alternative->settings, has_user_quotas);
+    warn_of_unmatched_rules(study, alternative);
     warn_of_qos(study, alternative);
 }

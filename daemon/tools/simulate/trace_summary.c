@@ -20,8 +20,11 @@ static double capacity_hours(const struct alternative *alternative, const struct
 {
     double systems = 0;
 
-    for (size_t i = 0; i < alternative->pool_count; i++)
-        systems += alternative->details[i].is_recorded ? alternative->pools[i].count : 0;
+    for (size_t i = 0; i < alternative->pool_count; i++) {
+        const struct agent_pool *pool = &alternative->pools[i];
+        bool refuses_jobs = pool->platform->target == WAFER__PLATFORM__TARGET__cpu;
+        systems += alternative->details[i].is_recorded && !refuses_jobs ? pool->count : 0;
+    }
     return systems * trial->all.end_s / 3600;
 }
 
