@@ -11,7 +11,8 @@
 #define REASON(name)  WAFER__RESTART_FORECAST__REASON__##name
 #define NO_REASON     ((Wafer__RestartForecast__Reason)0)
 
-#define RESUME_ARGS "--resume-args 'OPTION ${WAFER_RESUME_FROM}'"
+#define RESUME_ARGS  "--resume-args 'OPTION ${WAFER_RESUME_FROM}'"
+#define WITHOUT_PATH ", or with only 'OPTION' if that takes no path"
 #define FRAMEWORKS                                                                                 \
     "for the Transformers Trainer or Lightning, add --framework transformers or --framework "      \
     "lightning"
@@ -23,7 +24,8 @@ static const struct {
 } reasons[] = {
     [REASON(NO_DIRECTORY)] = { "no output directory", NULL,
                                "name the directory of its saves with --output-dir, and its resume "
-                               "option with " RESUME_ARGS "; " FRAMEWORKS "; for a PyTorch loop, "
+                               "option with " RESUME_ARGS WITHOUT_PATH "; " FRAMEWORKS
+                               "; for a PyTorch loop, "
                                "write 'for epoch in waferd.resumable(range(epochs)):'" },
     [REASON(NO_SAVE)] = { "no save", " yet",
                           "if it has saved, give the directory of that save to --output-dir, or "
@@ -43,13 +45,14 @@ static const struct {
     [REASON(GUESSED_SAVE)] = { "the save is only a guess", NULL,
                                "name its saves with --saves; the job's log suggests a pattern" },
     [REASON(NO_RESUME_OPTION)] = { "no --resume-args", NULL,
-                                   "if it needs an option to resume, add " RESUME_ARGS
-                                   "; " FRAMEWORKS },
+                                   "if it needs an option to resume, name that with " RESUME_ARGS
+                                       WITHOUT_PATH "; " FRAMEWORKS },
     [REASON(NO_PATH)] = { "the command gets its --resume-args, but no path", NULL, NULL },
     [REASON(DROPPED_ARGUMENTS)] = { "the shell does not pass on --resume-args", NULL,
                                     "add \"$@\" to the program's arguments in the shell's text" },
     [REASON(IGNORED_SAVE)] = { "this attempt seems not to have loaded its save", NULL,
-                               "check its resume option in " RESUME_ARGS },
+                               "check its resume option in --resume-args, unless the program only "
+                               "counts its steps from zero" },
     [REASON(SHARED_DIRECTORY)] = { "its save may be another job's", NULL,
                                    "give each job its own directory, both in --output-dir and in "
                                    "the program's own option" },
