@@ -63,6 +63,7 @@ doctor_says ok 'can log in.*has sent no mail' &&
     within 60 is "$id" .state HELD &&
     within 120 has_mails anna@example.org 1 &&
     subjects_to anna@example.org | grep -q "^job $id train: HELD" &&
+    mails_to anna@example.org | xargs grep -q '^Reason: *Diverged' &&
     mails_to anna@example.org | xargs grep -qF 'helo=head.example.org)' &&
     doctor_says ok 'the newest mail was accepted'
 ok 'a server that requires a full name in EHLO delivers the mail about a job that is held for a NaN loss'

@@ -80,6 +80,8 @@ static void describe_job(struct draft *draft, const struct mail_facts *facts)
         protobuf_c_enum_descriptor_get_value(&wafer__cause__descriptor, (int)job->cause);
     bool has_failed = job_state_exit(job->state) > 0;
     add_field(draft, "Cause:", has_failed && job->has_cause && cause ? cause->name : NULL);
+    if (job->state == WAFER__JOB__STATE__HELD && job->reason)
+        add_field(draft, "Reason:", job_reason_name(job->reason->code));
     if (job->attempt)
         add_count(draft, "Attempt:", job->attempt);
     if (job->exit && job->exit->has_signal && job->exit->signal)

@@ -882,7 +882,7 @@ static void check_policies(struct doctor *doctor, const char *warnings)
         owned(free) char *text = text_copy_length(line, strcspn(line, "\n"));
         find(doctor, "policies", WARN,
              strstr(text, "not found on this host")
-                 ? "check the directory; if the name is gone, remove it and run 'wafer policy "
+                 ? "check the directory; if the name is gone, replace or remove it, and run 'wafer policy "
                    "reload'"
                  : "correct the policy files, then run 'wafer policy reload'",
              "%s", text);
