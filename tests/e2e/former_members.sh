@@ -26,7 +26,7 @@ submit_as() { uid=$1 && shift && as "$uid" 0 submit -q "$@" long.yaml && cat "$f
 serial=0
 bind() { # BINDING...
     serial=$((serial + 1))
-    { sed "/^bindings:/,\$d; s/^serial: .*/serial: $serial/; s/clearance: internal/clearance: confidential/" "$top_srcdir/policies/roles.yaml" &&
+    { sed "/^bindings:/,\$d; s/^serial: .*/serial: $serial/; s/clearance: internal/clearance: confidential/; s/project: .show./project: [show, read]/" "$top_srcdir/policies/roles.yaml" &&
         echo bindings: && printf '  - %s\n' '{role: admin, uids: [0]}' '{role: engineer, everyone: true}' "$@"; } >policies/roles.yaml
 }
 nlp='{role: member, groups: [nlp, old], projects: [nlp]}'
@@ -45,7 +45,8 @@ site_begin &&
     annas=$(submit_as $anna --data survey --set project=nlp) &&
     bens=$(submit_as $ben --data survey --set project=nlp) &&
     within 20 runs "$annas" &&
-    within 20 runs "$bens" || exit 99
+    within 20 runs "$bens" &&
+    as $anna 0 logs "$bens" || exit 99
 
 # ---- groups ----
 
@@ -55,6 +56,14 @@ groups nlp:x:4050:ben old:x:4060: &&
     as $anna 77 run --project nlp --set data.class=confidential true &&
     within 40 is "$annas" .state HELD
 ok "a former member's open session cannot submit on the project's data, even before the next regular lookup"
+
+as $anna 77 logs "$bens" &&
+    as $anna 77 ckpt export "$bens" taken &&
+    as $anna 0 show "$bens" &&
+    as $anna 1 policy explain read "$bens" &&
+    out_has 'the user database does not list the user in its group' &&
+    as $ben 0 logs "$annas"
+ok "it cannot read the logs or checkpoints of the project's data"
 
 as $anna 0 resume "$annas" &&
     err_has 'will be held' &&
@@ -70,6 +79,8 @@ groups &&
     as $anna 77 run --project nlp --data survey true &&
     as $anna 0 release "$annas" &&
     is "$annas" .state HELD &&
+    as $anna 77 logs "$bens" &&
+    as $ben 0 logs "$annas" &&
     as $ben 0 run --project nlp --data survey true &&
     runs_attempt "$bens" 1
 ok 'after a restart during an outage, a member keeps working and a former member does not'

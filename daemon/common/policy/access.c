@@ -527,6 +527,7 @@ void access_rights(const struct access *access, const struct subject *subject, i
     ret->access = access;
     ret->uid = subject->uid;
     ret->count = 0;
+    ret->has_unlisted = false;
     ret->is_site_owner = !subject->role && (!subject->uid || subject->uid == access->site_owner);
     add_bindings(ret, KEY_EVERYONE, now_us);
     add_bindings(ret, subject->unix_uid ? subject->unix_uid : subject->uid, now_us);
@@ -543,6 +544,29 @@ void access_rights(const struct access *access, const struct subject *subject, i
             ret->bindings[kept++] = ret->bindings[i];
     }
     ret->count = kept;
+}
+
+void rights_mark_unlisted(struct rights *session, const struct rights *listed)
+{
+    session->has_unlisted = true;
+    memset(session->unlisted, 0xff, sizeof(session->unlisted));
+    for (size_t i = 0; i < listed->count; i++)
+        session->unlisted[listed->bindings[i] / 64] &= ~(UINT64_C(1) << listed->bindings[i] % 64);
+}
+
+/* Whether the nth binding does not count, because the user database does not confirm it. A session
+ * keeps the groups of its login after the user has left them. */
+static bool is_unconfirmed(const struct rights *rights, size_t n, Wafer__Role__Action action,
+                           const struct object *object)
+{
+    unsigned position = rights->bindings[n];
+    bool gives_data = action == WAFER__ROLE__ACTION__read || action == WAFER__ROLE__ACTION__call;
+
+    if (!rights->has_unlisted || !gives_data || !object)
+        return false;
+    bool is_protected =
+        object->level >= WAFER__LABEL__LEVEL__confidential || object->limit != PROJECT_ANY;
+    return is_protected && rights->unlisted[position / 64] >> position % 64 & 1;
 }
 
 void access_possible_rights(const struct access *access, const struct subject *subject,
@@ -718,7 +742,8 @@ bool rights_permit(const struct rights *rights, Wafer__Role__Action action,
         const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
         if (reaches(rights, binding, action, object) &&
             is_cleared(&rights->access->roles[binding->role], action, object) &&
-            is_within_limit(rights, binding, action, object))
+            is_within_limit(rights, binding, action, object) &&
+            !is_unconfirmed(rights, i, action, object))
             return true;
     }
     return has_by_default(rights, action);
@@ -855,7 +880,10 @@ char **rights_explain(const struct rights *rights, Wafer__Role__Action action,
 
     for (size_t i = 0; i < rights->count; i++) {
         owned(free) char *verdict =
-            binding_verdict(rights, &access->bindings[rights->bindings[i]], action, object);
+            is_unconfirmed(rights, i, action, object)
+                ? text_copy("does not count for this data: the user database does not list the "
+                            "user in its group")
+                : binding_verdict(rights, &access->bindings[rights->bindings[i]], action, object);
         lines[count++] = text_format("bindings[%u]: role %s %s", rights->bindings[i],
                                      rights_role(rights, i), verdict);
     }

@@ -81,10 +81,15 @@ struct rights {
     bool is_site_owner; /* has the newer actions that no role mentions */
     uint64_t suspended; /* roles withheld by separation of duties: bits by position */
     uint16_t bindings[ACCESS_BINDINGS_MAX];
+    bool has_unlisted; /* else the next is undefined; see rights_mark_unlisted() */
+    uint64_t unlisted[ACCESS_BINDINGS_MAX / 64]; /* bits by the position in the file */
 };
 
 void access_rights(const struct access *access, const struct subject *subject, int64_t now_us,
                    struct rights *ret);
+/* Mark the bindings of a session that `listed`, the user's rights by the user database, lacks. They
+ * then do not permit reading data that is classified, or limited to projects. */
+void rights_mark_unlisted(struct rights *session, const struct rights *listed);
 /* The most that the subject could have, whatever its groups are. This never authorizes a request. */
 void access_possible_rights(const struct access *access, const struct subject *subject,
                             int64_t now_us, struct rights *ret);

@@ -20,8 +20,8 @@ static bool visit_job(struct search *search, Wafer__Job *job)
     if (!job->n_command && !job->n_images && !results_are_classified(job->class_))
         return false;
     if (!search->has_rights)
-        access_rights(core_access(search->daemon->core), search->reader,
-                      daemon_time_us(search->daemon), &search->rights);
+        core_session_rights(search->daemon->core, search->reader, daemon_time_us(search->daemon),
+                            &search->rights);
     search->has_rights = true;
     if (sight_reads(search->daemon, &search->rights, job))
         return false;

@@ -72,7 +72,7 @@ bool sight_rights(struct daemon *daemon, uint64_t client, struct rights *ret)
     const struct subject *subject = sessions_subject(daemon->sessions, client);
 
     if (subject)
-        access_rights(core_access(daemon->core), subject, daemon_time_us(daemon), ret);
+        core_session_rights(daemon->core, subject, daemon_time_us(daemon), ret);
     return subject != NULL;
 }
 

@@ -659,6 +659,9 @@ char *core_jobs_regaining_access(const struct core *core, bool is_confirmed);
 /* The user database lists the user in these groups, and during an outage perhaps in others. False if
  * they differ from the newest lookup; only core_set_groups() replaces that. */
 bool core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);
+/* The rights of a client. The newest lookup decides whether it may read protected data. */
+void core_session_rights(const struct core *core, const struct subject *subject, int64_t us,
+                         struct rights *ret);
 
 /* Accounts; see governance/users.h for `id`, `uid` and the numbers that clients see. A result is
  * borrowed until the next step, and NULL if no account is recorded. */

@@ -240,7 +240,7 @@ void request_handle(struct core *core, const struct input *input)
                                .action = verb.action,
                                .rights = &core->rights };
 
-    access_rights(core->access, &input->request.subject, core->now_us, &core->rights);
+    core_session_rights(core, &input->request.subject, core->now_us, &core->rights);
     core->asking = &core->rights;
     core->asking_role = input->request.subject.role;
     if (core->asking_role && !core->rights.count) {

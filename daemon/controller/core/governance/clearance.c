@@ -60,6 +60,21 @@ bool owner_rights(const struct core *core, uid_t uid, struct rights *ret)
     return true;
 }
 
+void core_session_rights(const struct core *core, const struct subject *subject, int64_t us,
+                         struct rights *ret)
+{
+    const struct job_owner *owner = owner_find(core, subject->uid);
+    owned(gids_done) struct gids groups = { 0 };
+    struct rights listed;
+
+    access_rights(core->access, subject, us, ret);
+    if (!owner_was_found(owner) || !core_tracks_uid(core, core_user_uid(core, subject->uid)))
+        return;
+    add_deciding_groups(owner, &groups);
+    rights_of_groups(core, subject->uid, &groups, us, &listed);
+    rights_mark_unlisted(ret, &listed);
+}
+
 bool owner_is_deleted(const struct core *core, uid_t uid)
 {
     const struct job_owner *owner = owner_find(core, uid);

@@ -149,7 +149,7 @@ void batches_continue(struct core *core)
                                .action = batch->action,
                                .rights = &core->rights };
 
-    access_rights(core->access, subject, core->now_us, &core->rights);
+    core_session_rights(core, subject, core->now_us, &core->rights);
     core->asking = &core->rights;
     core->asking_role = subject->role;
     advance(&request, batch);

@@ -311,7 +311,10 @@ void on_policy_explain(struct request *request)
     owned(free) char *text = data_label_text(label);
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY_REPORT);
     Wafer__PolicyReport *report = response->policy_report = NEW(Wafer__PolicyReport);
-    access_rights(core->access, subject, core->now_us, &rights);
+    if (asked->has_uid)
+        access_rights(core->access, subject, core->now_us, &rights);
+    else
+        core_session_rights(core, subject, core->now_us, &rights);
     const char *project = rights_project(&rights, NULL);
     bool has_default = project && !rights_project(&rights, project);
     if (has_default && !asked->target && !asked->project &&
