@@ -46,7 +46,7 @@ void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *
     const Wafer__ResumeState *state = checkpoint->report->resume;
     struct restart_facts *facts = &self->forecast.facts;
 
-    if (!save)
+    if (!save || !has_forecast(self)) /* the report of another host has no state */
         return;
     facts->point = point_kind_of(save->path, save->certainty < SAVE_NAMED);
     facts->step = !save->step            ? 0
@@ -108,6 +108,8 @@ static void follow_choice(struct supervisor *self)
                                      .complete_step = job_files->mark.saved_step,
                                      .ended_ns = INT64_MAX,
                                      .free_bytes = UINT64_MAX,
+                                     .has_other_hosts = self->attempt->launch->start->gang != NULL,
+                                     .hosts_share_disk = self->resumption.hosts_share_disk,
                                      .is_shared = job_files->is_shared };
     owned(choice_done) struct choice choice = { .path = NULL };
 
