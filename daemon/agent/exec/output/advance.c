@@ -37,7 +37,8 @@ static bool has_saved_twice(const struct advance *advance)
             is_earlier_save(advance, each->path, each->modified_ns))
             return true;
     }
-    return header->previous &&
+    /* The time is no proof here, because a restart can follow its save within one clock tick. */
+    return advance->has_saved && header->previous &&
            is_earlier_save(advance, header->previous->path, header->previous->modified_ns);
 }
 

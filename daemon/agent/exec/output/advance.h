@@ -15,6 +15,7 @@ struct advance {
     const struct progress *progress;
     int64_t began_ns;     /* when the program started, by the clock of its files */
     uint64_t step_offset; /* the earlier steps that the name of the save does not count */
+    bool has_saved;       /* this attempt has an earlier checkpoint with a new save */
 };
 
 /* Also raises the header's highest step. */

@@ -124,8 +124,12 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     SET(state, pieces, true);
     if (framework_adapts_loops(self->attempt->spec->program))
         SET(state, loop_saves_2, true);
-    const struct advance advance = { header, &self->job_files.saves.listing, &self->progress,
-                                     self->scans.began_ns, state->step_offset };
+    const struct advance advance = { header,
+                                     &self->job_files.saves.listing,
+                                     &self->progress,
+                                     self->scans.began_ns,
+                                     state->step_offset,
+                                     backup->has_saved };
     bool is_progress = is_new && advance_is_progress(&advance);
     if (is_progress)
         furthest_save_note(self->attempt->launch, header->highest_step,
