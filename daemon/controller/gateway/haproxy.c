@@ -375,11 +375,16 @@ static int update_worker(struct haproxy *self, struct gateway_routes *routes, co
 int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct diag *diag)
 {
     owned(free) char *outline = make_config(self, routes, false);
-    owned(free) char *version = text_format("waferd-%" PRIx64, hash64(outline, strlen(outline)));
+    uint64_t hash = hash64(outline, strlen(outline));
+    owned(free) char *version = text_format("waferd-%" PRIx64, hash);
     owned(free) char *body = make_config(self, routes, true);
     owned(free) char *config = text_format("%sglobal\n  description %s\n", body, version);
     long last_worker = self->worker;
 
+    /* A new configuration gets its own tries, but the signals keep their distance. */
+    if (hash != self->wanted_hash)
+        self->reload_waits %= RELOAD_WAITS;
+    self->wanted_hash = hash;
     self->worker = 0;
     if (write_file(self, "access", ".map", routes->map, diag) < 0 ||
         write_file(self, "haproxy", ".cfg", config, diag) < 0)

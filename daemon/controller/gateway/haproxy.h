@@ -20,6 +20,7 @@ struct haproxy {
     long worker; /* the process that had the current configuration at the last sync, or 0 */
     unsigned reload_waits,
         absent_waits;        /* successive tries with an old configuration, or no master */
+    uint64_t wanted_hash;    /* of the configuration that `reload_waits` counts for */
     unsigned failed_updates; /* successive syncs in which the runtime API rejected a change */
 };
 
