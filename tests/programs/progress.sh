@@ -49,5 +49,11 @@ logged "$id" 'after a crash: .*no output directory.*--output-dir.*--resume-args'
     run 0 run true &&
     ! err_has 'after a crash'
 ok 'a training without backups is told how to resume'
+id=$(start sh -c '. ./helpers; echo step 1; echo step 2; echo a >$D/last.pt; await never') &&
+    within 20 is "$id" .after_crash.outcome SAME_COMMAND &&
+    run 0 show "$id" &&
+    ! out_has 'no output directory' &&
+    run 0 cancel --now "$id"
+ok 'one that saves in WAFER_CKPT_DIR is not told to add an output directory'
 
 finish

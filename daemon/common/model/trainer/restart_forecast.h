@@ -27,7 +27,7 @@ struct restart_facts {
     bool has_patterns;      /* checkpoint.saves */
     bool has_foreign_saves; /* the job's framework does not know them */
     bool has_ignored_save;  /* this attempt had a save, and counts from the beginning */
-    bool has_continued;     /* it had one, and its steps go on from there */
+    bool has_continued;     /* this attempt had a save, and continues from its step */
     bool has_retry;
 };
 
