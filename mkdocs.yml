@@ -66,6 +66,8 @@ nav:
       - Compatibility: docs/develop/compatibility.md
       - Benchmarks: docs/develop/benchmarks.md
       - Contributing: CONTRIBUTING.md
+      - Testing: docs/develop/testing.md
+      - Releasing: docs/develop/releasing.md
   - Manual pages: man/README.md
   - Project:
       - What has run where: docs/status.md
