@@ -349,6 +349,39 @@ START_TEST(in_an_open_project_the_account_ends_it)
 }
 END_TEST
 
+/* Release 0.12.0 did not note whether the project of a held job was open. */
+static void upgrade_from_0_12_0(void)
+{
+    for (size_t i = 0; i < scenario->journal.count; i++) {
+        Wafer__JobState *state = scenario->journal.items[i]->job_state;
+        if (state && state->used)
+            state->used->has_held_in_open_project = state->used->held_in_open_project = false;
+    }
+    restart();
+}
+
+START_TEST(an_older_hold_in_an_open_project_ends_too)
+{
+    run("submit uid=7 gid=50 project=open data.inputs=[{id:+study}]");
+    look_up(NONE);
+    run("ended job=1 cause=REQUEUED");
+    upgrade_from_0_12_0();
+    ASSERT_STATE(1, HELD);
+    look_up(USERS);
+    ASSERT_STATE(1, STARTING);
+}
+END_TEST
+
+START_TEST(deleting_the_last_binding_ends_no_older_hold)
+{
+    leave();
+    upgrade_from_0_12_0();
+    bind_group(NLP, "vision");
+    look_up(USERS);
+    ASSERT_STATE(1, HELD);
+}
+END_TEST
+
 START_TEST(a_hold_of_an_earlier_release_stays)
 {
     leave();
@@ -439,6 +472,8 @@ int main(void)
     tcase_add_loop_test(tcase, only_a_lookup_of_the_same_account_ends_it, 0, 2);
     tcase_add_test(tcase, deleting_the_last_binding_does_not_end_it);
     tcase_add_test(tcase, in_an_open_project_the_account_ends_it);
+    tcase_add_test(tcase, an_older_hold_in_an_open_project_ends_too);
+    tcase_add_test(tcase, deleting_the_last_binding_ends_no_older_hold);
     tcase_add_test(tcase, a_hold_of_an_earlier_release_stays);
     tcase_add_loop_test(tcase, a_launch_waits_until_the_same_account_is_found, 0, 4);
     tcase_add_loop_test(tcase, a_host_is_avoided_only_if_the_controller_has_the_account, 0, 2);

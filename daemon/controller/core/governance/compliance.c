@@ -229,7 +229,7 @@ static void hold(struct core *core, struct job *job, Wafer__Hold kind, char *why
     Wafer__UsedState used = *job_used(&next);
     if (kind == WAFER__HOLD__FOR_ACCESS) {
         lost_access_note_project(core, job->spec->message->project, &used);
-        next.used = next.used || used.held_in_open_project ? &used : NULL;
+        next.used = next.used || used.has_held_in_open_project ? &used : NULL;
     }
     if (job_has_systems(job)) {
         SET(&stopping, held, true);
@@ -518,6 +518,7 @@ void compliance_settle(struct core *core)
     cursor = 0;
     bool reviews_owners = governance->review_owners;
     if (reviews_owners) {
+        lost_access_note_old_holds(core);
         lost_access_end_presumptions(core);
         owner_groups_record(core);
     }

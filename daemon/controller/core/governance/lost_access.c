@@ -178,8 +178,33 @@ char *lost_access_review(const struct core *core, struct job *job)
 
 void lost_access_note_project(const struct core *core, const char *project, Wafer__UsedState *used)
 {
-    used->has_held_in_open_project = used->held_in_open_project =
-        project && !access_has_project(core->access, project);
+    used->has_held_in_open_project = project != NULL;
+    used->held_in_open_project = project && !access_has_project(core->access, project);
+}
+
+static bool lacks_note_of_project(const struct job *job)
+{
+    return hold_is_for_access(job) && job->spec->message && job->spec->message->project &&
+           !job_used(&job->state)->has_held_in_open_project;
+}
+
+void lost_access_note_old_holds(struct core *core)
+{
+    size_t cursor = 0;
+
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        if (!lacks_note_of_project(job))
+            continue;
+        Wafer__Record record = WAFER__RECORD__INIT;
+        Wafer__JobState next = job->state;
+        Wafer__UsedState used = *job_used(&next);
+        lost_access_note_project(core, job->spec->message->project, &used);
+        next.used = &used;
+        record.kind = WAFER__RECORD_KIND__JOB_PROGRESS;
+        SET(&record, job, next.id);
+        record.job_state = &next;
+        core_record(core, &record);
+    }
 }
 
 /* A project that loses its last binding is open to everyone, but that restores no membership.
