@@ -15,7 +15,7 @@ check_PROGRAMS += $(tests_store_tests)
 TESTS += $(tests_store_tests)
 tests_store_shared = tests/store/synthetic.c tests/store/synthetic.h
 tests_store_faults = tests/store/fault_vfs.c tests/store/fault_vfs.h
-tests_store_versions = tests/store/version.c tests/store/version.h
+tests_store_versions = tests/store/version.c tests/store/version.h tests/store/new_fields.c tests/store/new_fields.h
 TEST_STORE_LIBS = $(STORE_LIBS) $(CHECK_LIBS)
 
 tests_store_test_store_SOURCES = tests/store/test_store.c $(tests_store_shared)
@@ -63,3 +63,4 @@ EXTRA_DIST += tests/store/v10/state.sql tests/store/v10/snapshot.hex tests/store
 EXTRA_DIST += tests/store/v11/state.sql tests/store/v11/snapshot.hex tests/store/v11/expected.txt
 EXTRA_DIST += tests/store/v12/state.sql tests/store/v12/snapshot.hex tests/store/v12/expected.txt
 EXTRA_DIST += tests/store/v13/state.sql tests/store/v13/snapshot.hex tests/store/v13/expected.txt
+EXTRA_DIST += tests/store/v14/state.sql tests/store/v14/snapshot.hex tests/store/v14/expected.txt

@@ -4,12 +4,13 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "new_fields.h"
 #include "synthetic.h"
 #include "tap.h"
 #include "version.h"
 
 /* Each version that was ever released, and the current one. */
-static const char *const versions[] = { "v1", "v3", "v4", "v5", "v6", "v7", "v8", "v9", "v10", "v11", "v12", "v13" };
+static const char *const versions[] = { "v1", "v3", "v4", "v5", "v6", "v7", "v8", "v9", "v10", "v11", "v12", "v13", "v14" };
 
 START_TEST(a_state_directory_of_an_earlier_version_is_still_read)
 {
@@ -110,10 +111,11 @@ static size_t make_story(Wafer__Record **records)
               "s3 is lost");
     with_text(STORY(record_new, WAFER__RECORD_KIND__REFUSED, 2), WAFER__CAUSE__CONFIG,
               "not your job");
-    STORY(record_checkpoint, 1, 2, 1000, WAFER__CHECKPOINT__STATE__COMMITTED);
-    STORY(record_ended, 3, 1001, "array");
+    with_new_resume_state(STORY(record_checkpoint, 1, 2, 1000, WAFER__CHECKPOINT__STATE__COMMITTED));
+    with_new_job_fields(STORY(record_ended, 3, 1001, "array"));
     STORY(record_ended, 1, 1000, "gpt");
     STORY(record_checkpoint, 1, 1, 500, WAFER__CHECKPOINT__STATE__DELETED);
+    with_user_groups(STORY(record_new, WAFER__RECORD_KIND__NAME_RECORDED, 0));
 #undef STORY
     return n;
 }
@@ -134,7 +136,7 @@ static void write_story(const char *dir)
         store_queue(store, batch_new(records + i, end - i));
         take_until(store, end);
     }
-    ck_assert_int_eq(store_snapshot_start(store, at, shadow_save, &at, &pid, &diag), 0);
+    ck_assert_int_eq(store_snapshot_start(store, at, save_with_new_items, &at, &pid, &diag), 0);
     ck_assert_int_eq(waitpid(pid, &status, 0), pid);
     ck_assert_int_eq(store_snapshot_end(store, status, &diag), 0);
     store_close(store);

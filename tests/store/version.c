@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "new_fields.h"
 #include "synthetic.h"
 
 #define SNAPSHOT_NAME "%s/snapshots/%020d.snap"
@@ -185,6 +186,7 @@ static int on_item(void *userdata, const Wafer__SnapshotItem *item, struct diag 
     if (item->job)
         buffer_format(userdata, "job %llu state %d epoch %llu\n", (unsigned long long)item->job->id,
                       (int)item->job->state, (unsigned long long)item->job->epoch);
+    say_new_fields_of_item(item, userdata);
     return 0;
 }
 
@@ -211,6 +213,7 @@ static int on_record(void *userdata, const Wafer__Record *record, struct diag *d
     if (record->text)
         buffer_format(userdata, " '%s'", record->text);
     buffer_format(userdata, "\n");
+    say_new_fields_of_record(record, userdata);
     return 0;
 }
 

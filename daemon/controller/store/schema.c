@@ -110,6 +110,9 @@ static const char *const steps[] = {
     /* No table changes. Release 0.11.0 must refuse this journal: it would lose track of the Slurm
      * job of a pending job, and treat a project's reservation as maintenance. */
     "",
+    /* No table changes. Release 0.12.0 must refuse this journal: it would forget the stored groups
+     * of users, and end a hold for lost access in a project that has lost its last binding. */
+    "",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))
