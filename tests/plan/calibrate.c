@@ -30,11 +30,11 @@ enum column {
 };
 enum group {
     FITTED = 1,
-    HELD_COMPLETE = 2,
-    HELD_CAVEAT = 4,
-    OTHER_COMPLETE = 8,
-    OTHER_CAVEAT = 16,
-    LATER = 32
+    KNOWN_COMPLETE = 2,
+    KNOWN_CAVEAT = 4,
+    INDEPENDENT_COMPLETE = 8,
+    INDEPENDENT_CAVEAT = 16,
+    ONE_SOURCE = 32
 };
 
 static struct row {
@@ -90,12 +90,12 @@ static void read_rows(char *text)
             row->cells[i] = strsep(&line, "|");
         }
         row->group = strcmp(row->cells[SET_NAME], "fit") == 0 ? FITTED
-                     : *row->cells[CAVEAT]                    ? HELD_CAVEAT
-                                                              : HELD_COMPLETE;
-        if (strcmp(row->cells[SET_NAME], "other") == 0)
-            row->group = *row->cells[CAVEAT] ? OTHER_CAVEAT : OTHER_COMPLETE;
-        if (strcmp(row->cells[SET_NAME], "later") == 0)
-            row->group = LATER;
+                     : *row->cells[CAVEAT]                    ? KNOWN_CAVEAT
+                                                              : KNOWN_COMPLETE;
+        if (strcmp(row->cells[SET_NAME], "independent") == 0)
+            row->group = *row->cells[CAVEAT] ? INDEPENDENT_CAVEAT : INDEPENDENT_COMPLETE;
+        if (strcmp(row->cells[SET_NAME], "one-source") == 0)
+            row->group = ONE_SOURCE;
         row->published = strtod(row->cells[RATE], NULL);
         setup_read(job_with(row->cells[WORKLOAD], NULL), platform_of(row->cells[PLATFORM], line),
                    (uint32_t)strtoul(row->cells[SYSTEMS], NULL, 10), &row->setup);
@@ -196,19 +196,19 @@ static void print_tables(void)
 {
     puts("| Rows | Count | Median error | Worst error | Over 30% | Too fast | Factor for 90% "
          "|\n|---|--:|--:|--:|--:|--:|--:|");
-    print_summary("Other software, without a caveat", OTHER_COMPLETE, NULL);
-    print_summary("Other software, all", OTHER_COMPLETE | OTHER_CAVEAT, NULL);
+    print_summary("Independent, without a caveat", INDEPENDENT_COMPLETE, NULL);
+    print_summary("Independent, all", INDEPENDENT_COMPLETE | INDEPENDENT_CAVEAT, NULL);
     for (size_t i = 0; i < ELEMENTS(platforms); i++)
-        print_summary("Other software, ", OTHER_COMPLETE | OTHER_CAVEAT, platforms[i]);
-    print_summary("Later, all", LATER, NULL);
+        print_summary("Independent, ", INDEPENDENT_COMPLETE | INDEPENDENT_CAVEAT, platforms[i]);
+    print_summary("One source, all", ONE_SOURCE, NULL);
     for (size_t i = 0; i < ELEMENTS(platforms); i++)
-        print_summary("Later, ", LATER, platforms[i]);
+        print_summary("One source, ", ONE_SOURCE, platforms[i]);
     print_summary("Fitted", FITTED, NULL);
-    print_summary("Held out, all", HELD_COMPLETE | HELD_CAVEAT, NULL);
-    print_summary("Held out, without a caveat", HELD_COMPLETE, NULL);
-    print_summary("Held out, with a caveat", HELD_CAVEAT, NULL);
+    print_summary("Known, all", KNOWN_COMPLETE | KNOWN_CAVEAT, NULL);
+    print_summary("Known, without a caveat", KNOWN_COMPLETE, NULL);
+    print_summary("Known, with a caveat", KNOWN_CAVEAT, NULL);
     for (size_t i = 0; i < ELEMENTS(platforms); i++)
-        print_summary("Held out, ", HELD_COMPLETE | HELD_CAVEAT, platforms[i]);
+        print_summary("Known, ", KNOWN_COMPLETE | KNOWN_CAVEAT, platforms[i]);
     puts("\n| Systems | Model | Batch | Source | Published seq/s | Predicted | Error | Set | "
          "Caveat |\n"
          "|---|---|--:|---|--:|--:|--:|---|---|");
@@ -226,10 +226,10 @@ static void print_tables(void)
 
 static void print_plot(void)
 {
-    static const char *const names[] = { "fitted", "held out", "held out, with a caveat",
-                                         "other software, or later" };
-    static const unsigned groups[] = { FITTED, HELD_COMPLETE, HELD_CAVEAT,
-                                       OTHER_COMPLETE | OTHER_CAVEAT | LATER };
+    static const char *const names[] = { "fitted", "known", "known, with a caveat",
+                                         "independent, or one source" };
+    static const unsigned groups[] = { FITTED, KNOWN_COMPLETE, KNOWN_CAVEAT,
+                                       INDEPENDENT_COMPLETE | INDEPENDENT_CAVEAT | ONE_SOURCE };
     static const double ends[] = { 2e7, 2e12 }, high[] = { 1.3, 1.3 }, low[] = { 0.7, 0.7 };
     double x[4][ROWS_MAX], y[4][ROWS_MAX];
     struct chart_series series[] = {
