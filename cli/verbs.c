@@ -234,8 +234,9 @@ const struct verb verbs[] = {
     { "quota", "set", "KIND:NAME", 1, 1, FLAG_LIST(FLAG_LIMITS, FLAG_RESET, FLAG_REASON),
       "override a quota",
       "KIND is user, project or queue. Example: --set systems=8 --set max_limit=2d. Other limits\n"
-      "come from scheduling.yaml. An override replaces the previous one, survives restarts, and\n"
-      "applies until the serial in scheduling.yaml changes. Rules with 'only' still apply.\n",
+      "come from scheduling.yaml. An override replaces the previous one, and survives restarts.\n"
+      "It ends with --reset, or when the serial in scheduling.yaml changes. Rules with 'only'\n"
+      "still apply.\n",
       .run = run_quota_set },
     { "resv", "ls", NULL, 0, 0, FLAG_LIST(FLAG_FIRST, FLAG_SORT, FLAG_WATCH),
       "list reservations and their next windows", NULL, .run = run_resv_ls },

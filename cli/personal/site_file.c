@@ -33,7 +33,7 @@ static const char roles[] =
     "          checkpoint, systems, operate, queues, reserve, audit, classify, approve, erase]\n";
 
 static const char fallback[] =
-    "# When a job with --fallback POOL moves by itself. See waferd.policies(5).\n"
+    "# When a job with --fallback POOL moves automatically. See waferd.policies(5).\n"
     "# After a change, increase `serial` and run `wafer policy reload`.\n"
     "apiVersion: wafer/v1\nkind: Fallback\nserial: 0\nwhen: [NO_HEALTHY_SYSTEM]\n";
 

@@ -6,7 +6,7 @@ archive=$(realpath "$1")
 slurm_cloud=1
 . "$top_srcdir/tests/slurm/foreign_lib.sh"
 must() { "$@" || { echo "failed: $*" && tail "$folder/out" "$folder/err"; exit 1; } >&2; }
-has_failed_boot() { has_event "$1" 'NODE_FAIL.*uses no retry'; } # JOB
+has_failed_boot() { has_event "$1" 'NODE_FAIL.*retry'; } # JOB
 
 program work <<'END'
 echo early >"$WAFER_CKPT_DIR/step-1.pt"

@@ -13,7 +13,7 @@ echo late >"$WAFER_CKPT_DIR/step-2.pt"
 END
 
 explains() { wafer explain "$1" | grep -q "$2"; } # JOB PATTERN
-has_failed_boots() { [ "$(wafer events "$1" | grep -c 'NODE_FAIL.*uses no retry')" -ge "$2" ]; } # JOB COUNT
+has_failed_boots() { [ "$(wafer events "$1" | grep -c 'NODE_FAIL.*not a retry')" -ge "$2" ]; } # JOB COUNT
 
 # Slurm requeues none of these jobs, so a node may return sooner.
 foreign_start 2 SuspendTimeout=2 &&

@@ -399,7 +399,7 @@ static void print_csv(const Wafer__ReportList *list)
 
 static const struct column attempt_columns[] = {
     { "JOBID", 0, 0, false },   { "ATTEMPT", 0, 0, true },  { "POOL", 5, 3, false },
-    { "SYSTEMS", 8, 2, false }, { "STARTED", 0, 1, false }, { "HELD", 0, 4, true },
+    { "SYSTEMS", 8, 2, false }, { "STARTED", 0, 1, false }, { "ELAPSED", 0, 4, true },
     { "STEPS", 0, 0, true },    { "LOST", 0, 0, true },     { "END", 21, 0, false },
 };
 

@@ -162,8 +162,8 @@ static void print_notes(const struct command *command, const Wafer__Quota *quota
         output_line(command, "%s %s: HOURS returns to 0 on %s", kind_name(quota), name,
                     quota->system_renewal);
     if (quota->by_hand)
-        output_line(command, "%s %s: overridden until the serial in scheduling.yaml changes",
-                    kind_name(quota), name);
+        output_line(command, "%s %s: overridden; 'wafer quota set %s:%s --reset' ends that",
+                    kind_name(quota), name, kind_name(quota), name);
 }
 
 static bool is_same_party(const Wafer__Quota *a, const Wafer__Quota *b)

@@ -374,8 +374,7 @@ static void print_page(const struct report *report)
                              "raise --seeds.");
     output_line(command, "The figures cover all seeds, and the ranges only faults. The shipped "
                          "prices and the wafers' fault rates are assumptions.");
-    output_line(command, "Speeds are uncertain by at least a factor of two. On a CS-3, the model "
-                         "has been 5.2 times too fast.");
+    output_line(command, "Speeds are uncertain by a factor of two or more.");
     output_line(command, "'wafer plan --compare' uses the cost of ownership instead of these "
                          "prices; --price sets both.");
 }

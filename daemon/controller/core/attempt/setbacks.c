@@ -99,7 +99,7 @@ static const struct rule {
     [SETBACK_FAILED_BOOT] = { .excuses_systems = true,
                               .wait = WAIT_FOR_BOOT,
                               .sequel = THEN_REQUEUE,
-                              .note = "the job will be submitted again, and uses no retry" },
+                              .note = "the job is submitted again, which is not a retry" },
 };
 
 /* ---- which setback it was ---- */
@@ -460,7 +460,7 @@ char *setback_describe(const struct job *job, enum setback setback, const char *
     const struct rule *rule = &rules[setback];
     owned(free) char *note =
         rule->wait == WAIT_FOR_POOL
-            ? text_format("this counts as an outage of pool %s, and uses no retry", job_queue(job))
+            ? text_format("this counts as an outage of pool %s, and not as a retry", job_queue(job))
             : text_copy(rule->note);
 
     return text && note ? text_format("%s; %s", text, note) : text_copy(text ?: note);
