@@ -104,12 +104,13 @@ for option in --gres=gpu:1 --gpus=1; do
     ok "a follow-up job with fewer GPUs does not end its training: $option"
 done
 
-for option in --gpus=2 '--ntasks=2 --gpus-per-task=1'; do
+# shellcheck disable=SC2016 # the script expands the variable
+for option in --gpus=2 '--ntasks=2 --gpus-per-task=1' '--gpus=1 -d afterany:$SLURM_JOB_ID'; do
     stop_before_evaluation "$option" &&
         within 60 is "$id" .state TIMEOUT &&
         has_event "$id" "if Slurm job $(cluster_run squeue -h -n evaluation -o %i) does not continue.*wafer resume $id" &&
         cluster_run scancel -n evaluation
-    ok "one with as many GPUs counts as the successor, and the reason names it: $option"
+    ok "one with as many GPUs or a dependency counts as the successor, and the reason names it: $option"
 done
 
 # The cluster's copy of the directory has the part of an earlier run.

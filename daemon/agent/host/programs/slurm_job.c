@@ -107,6 +107,20 @@ static bool has_fewer_gpus(const char *id)
     return gpus >= 0 && gpus < requested_gpus(slurm_job_id());
 }
 
+static bool has_dependency(const char *id)
+{
+    owned(free) char *text = ask_about(id, "Dependency:250", SLURM_BRIEFLY);
+
+    return strstr(text, "after") || strstr(text, "singleton");
+}
+
+/* A smaller job, such as an evaluation, does not continue the script's work. One with a dependency
+ * may: it expects the script to have ended, and may only submit the next training. */
+static bool may_continue_work(const char *id)
+{
+    return !has_fewer_gpus(id) || has_dependency(id);
+}
+
 /* Slurm records the session of each sbatch, by whatever path or library it was called. A missed
  * answer may start a second chain, so this waits longer than the other questions. A successor
  * with little left to do may have completed before the script ends. */
@@ -135,7 +149,7 @@ struct successor slurm_job_find_successor(const struct successor_search *search)
         bool has_same_name = strcmp(line + strspn(line, " "), search->name) == 0;
         if (has_same_name || ++read_count > READ_JOBS_MAX || may_have_script(id, search->script))
             return (struct successor){ .exists = true };
-        if (!found.exists && submitted_s >= search->signal_s && !has_fewer_gpus(id))
+        if (!found.exists && submitted_s >= search->signal_s && may_continue_work(id))
             found = (struct successor){ .exists = true, .other_id = strtoull(id, NULL, 10) };
     }
     return found;

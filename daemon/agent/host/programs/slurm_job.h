@@ -25,7 +25,7 @@ struct successor_search {
     int64_t session;           /* a process of this session has submitted the job */
     int64_t start_s;           /* no earlier job counts */
     int64_t signal_s;          /* a later job counts even if it has completed */
-    const char *name, *script; /* a job with neither needs that time, and as many GPUs */
+    const char *name, *script; /* any other job needs that time, and may continue the work */
 };
 
 struct successor {
