@@ -36,6 +36,11 @@ starts_at() { # ZONE CLOCK FLAG...: a reservation whose first window begins at t
     run 0 resv rm m &&
     run 65 resv new m --start soon --for 1h
 ok '--start takes the times of --begin'
+
+# Berlin's clocks skip that time.
+run 65 resv new m --start '2099-03-29 02:30' --zone Europe/Berlin --for 1h --pool wafer &&
+    err_has 'does not exist because of a clock change'
+ok 'a date with a space is not moved past a change of the clocks'
 tomorrow=$(later 86400 %Y-%m-%dT%H:%M:00Z)
 start=$(TZ=Europe/Berlin date -d "$tomorrow" +%Y-%m-%dT%H:%M)
 run 0 resv new night --start "$start" --zone Europe/Berlin --for 2h --every daily --pool wafer --reason checks &&

@@ -308,8 +308,8 @@ static char *read_start(const struct command *command)
     if (!text)
         return NULL;
     /* The controller knows its own clock, and the times that a zone skips. */
-    bool is_dated = strspn(text, "0123456789") == 4 && text[4] == '-' && strchr(text, 'T');
-    bool is_for_controller = strcmp(text, "now") == 0 || (zone && is_dated);
+    bool is_dated = timestamp_parse_local(text, &(int64_t){ 0 }, &(struct diag){ 0 }) == 0;
+    bool is_for_controller = strcasecmp(text, "now") == 0 || (zone && is_dated);
     return (is_for_controller ? NULL : slurm_time_resolve_in_zone(text, zone)) ?: text_copy(text);
 }
 
