@@ -28,6 +28,9 @@ run 0 queue stop gpu --reason test && run 0 fallback "$moved" --reason 'wafer is
     restart_at 20 && run 0 queue start gpu && within 20 runs_in "$moved" gpu && restart_at 20 &&
     runs_in "$moved" gpu && run 2 fallback "$moved" && err_has 'already in pool gpu'
 ok 'it goes on in the GPU pool, also after a kill of the controller'
+has_elapsed_time() { COLUMNS=200 wafer show --attempts "$1" | awk '/in progress/ && $7 ~ /^[0-9:]*[1-9][0-9:]*$/ && $8 != "to"' | grep -q .; }
+within 20 has_elapsed_time "$moved"
+ok 'show --attempts gives the time of the running attempt'
 run 0 return "$moved" && restart_at 3000 && run 0 wait "$moved" && is "$moved" .pool wafer &&
     same "$(digest "$moved")" "$(digest "$undisturbed")"
 ok 'and comes back, to the same end'

@@ -404,16 +404,19 @@ static const struct column attempt_columns[] = {
 };
 
 /* This counts from the start, because a granted attempt may still wait in Slurm's queue. */
-static int64_t held_s(const Wafer__Attempt *attempt, const Wafer__Time *now)
+static int64_t elapsed_s(const Wafer__Attempt *attempt)
 {
-    const Wafer__Time *end = attempt->ended_at ? attempt->ended_at : now;
+    const Wafer__TimeSplit *time = attempt->time;
 
-    return attempt->started_at && end ? (end->us - attempt->started_at->us) / SECOND_US : 0;
+    if (!attempt->started_at)
+        return 0;
+    if (attempt->ended_at)
+        return (attempt->ended_at->us - attempt->started_at->us) / SECOND_US;
+    return time ? time->total_s - time->held_s - time->queue_s - time->backoff_s - time->launch_s : 0;
 }
 
 static void add_attempt(struct table *table, const struct command *command,
-                        const Wafer__JobReport *report, const Wafer__Attempt *attempt,
-                        const Wafer__Time *now)
+                        const Wafer__JobReport *report, const Wafer__Attempt *attempt)
 {
     owned(free) char *systems = systems_text(attempt);
     const Wafer__Time *started = attempt->started_at;
@@ -425,7 +428,7 @@ static void add_attempt(struct table *table, const struct command *command,
     table_cell(table, STYLE_NONE, attempt->pool);
     table_cell(table, STYLE_NONE, systems);
     table_cell(table, STYLE_NONE, started ? units_time(started->us, command->utc).text : NULL);
-    table_cell(table, STYLE_NONE, units_seconds(held_s(attempt, now)).text);
+    table_cell(table, STYLE_NONE, units_seconds(elapsed_s(attempt)).text);
     table_format(table, STYLE_NONE, "%s to %s",
                  count_text(attempt->has_first_step, attempt->first_step).text,
                  count_text(attempt->has_last_step, attempt->last_step).text);
@@ -443,7 +446,7 @@ static void print_attempt_table(const struct command *command, const Wafer__Repo
     for (size_t i = 0; i < list->n_items; i++) {
         const Wafer__JobReport *report = list->items[i];
         for (size_t j = 0; j < report->n_attempts; j++)
-            add_attempt(table, command, report, report->attempts[j], list->generated_at);
+            add_attempt(table, command, report, report->attempts[j]);
         is_complete &= !report->attempts_unknown;
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
