@@ -273,4 +273,9 @@ plan main 'gcc 1 edit' &&
     check 1 --release --list &&
     has_part core outdated
 ok 'a part does not pass if the code changes meanwhile'
+check 0 --release --part builds &&
+    touch -d '1 hour ago' build-check/release/sanitizers/Makefile &&
+    check 0 --release --part sanitizers &&
+    ran 1 'main sanitizers'
+ok 'a part uses the build of an earlier run, although make must first renew its Makefile'
 finish
