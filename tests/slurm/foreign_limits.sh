@@ -91,13 +91,17 @@ has_trained() { # DIRECTORY TRAINING
 has_whole_time() { # JOB
     same "$(cluster_run squeue -h -t all -j "$(slurm_id "$1")" -o %l)" 2:00
 }
+# The crash has used 70 s of 180 s. An attempt's system_s would include its wait in Slurm's queue.
+retry_had_less_time() { # JOB
+    attempts_are "$1" '.[1] | [.ended_at, .started_at | sub("[.][0-9]*"; "") | fromdate] | .[0] - .[1] < 140' true
+}
 ends_as_expected() { # ROUND CASE
     id=$(job_of "$1" "$2")
     has_trained "$far/$1/$2/native" "$(expected "$2" 2)" || return
     [ "$(partition_of "$2")" != main ] || has_trained "$far/$1/$2/plain" "$(expected "$2" 2)" || return
     within 120 is "$id" .state "$(expected "$2" 1)" || return
     [ "$(expected "$2" 2)" != cut ] || has_event "$id" 'its work may be unfinished' || return
-    [ "${2#*.}" != shared ] || attempts_are "$id" '.[1].cost.system_s < 140' true || return
+    [ "${2#*.}" != shared ] || retry_had_less_time "$id" || return
     [ "${2#*.}" != late ] || has_whole_time "$id"
 }
 compare_round() { # ROUND DESCRIPTION
