@@ -292,7 +292,8 @@ bool controller_responds(const Wafer__Site *site)
     return try_socket(site, HUNG_US / 2) == 0;
 }
 
-/* `child` is the controller's process if this one has started it, else 0. */
+/* Wait until the controller listens. `child` is its process if this one has started it, else 0.
+ * Returns an exit status, or -ESRCH without a message if `child` is 0 and the controller ends. */
 static int await_socket(const struct command *command, const Wafer__Site *site, pid_t child)
 {
     int64_t began_us = boottime_us(), closed_us = began_us; /* when it last did not listen */
@@ -322,10 +323,12 @@ static int await_socket(const struct command *command, const Wafer__Site *site, 
         }
         usleep(is_silent ? PAUSE_US : SLOW_PAUSE_US);
     }
+    bool has_ended = !controller_pid(site);
+    if (has_ended && !child)
+        return -ESRCH;
     controller_print_log(command, site, "waferd.log");
     return message_fail(command, EXIT_UNREACHABLE, "the controller %s; see %s/waferd.log",
-                        controller_pid(site) ? "has not started yet" : "did not start",
-                        site->state_dir);
+                        has_ended ? "did not start" : "has not started yet", site->state_dir);
 }
 
 static int open_log(const char *path)
@@ -403,13 +406,15 @@ int controller_start(const struct command *command, const struct personal *perso
                           : controller_has_lost_socket(site) ? "its socket was deleted"
                           : session_has_new_groups(site)     ? "your groups have changed"
                                                              : NULL;
-        if (!why)
-            return await_socket(command, site, 0);
-        if ((exit = site_file_check(command, personal->site_file)))
+        if (why) {
+            if ((exit = site_file_check(command, personal->site_file)))
+                return exit;
+            message_note(command, "restarting the controller, because %s", why);
+            if ((exit = controller_stop_for_restart(command, site)))
+                return exit;
+        } else if ((exit = await_socket(command, site, 0)) != -ESRCH) {
             return exit;
-        message_note(command, "restarting the controller, because %s", why);
-        if ((exit = controller_stop_for_restart(command, site)))
-            return exit;
+        }
     }
     files_make_parents(AT_FDCWD, record);
     files_replace(AT_FDCWD, record, now, strlen(now), &(struct replace_options){ .no_sync = true });

@@ -22,7 +22,8 @@ pid_t controller_pid(const Wafer__Site *site); /* 0: it is not running */
 bool controller_has_lost_socket(const Wafer__Site *site);
 bool controller_responds(const Wafer__Site *site);
 /* Start it in the background unless it runs, and wait until it listens. Restart it first if it has
- * lost a socket, or if the site file or the executable has changed since it started. */
+ * lost a socket, or if the site file or the executable has changed since it started. Replace it if
+ * it ends before it answers: after `kill -9`, it holds its lock until its last thread has ended. */
 int controller_start(const struct command *command, const struct personal *personal,
                      const Wafer__Site *site);
 /* Stop it and its agent, and wait. It first cancels its unused Slurm jobs. Programs keep running.

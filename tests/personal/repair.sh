@@ -66,6 +66,13 @@ run 0 up && pid=$(sed -n 's/.*as process //p' "$folder/out") && as_root one sh -
     err_has "kill -9 $pid" && as_root one sh -c "kill -CONT $pid"
 ok 'up names a controller that does not respond'
 
+# A killed controller also holds its lock until its last thread has ended.
+as_root one sh -c "kill -STOP $pid" && : >"$folder/err"
+(within 60 grep -q 'waiting for the controller' "$folder/err"; as_root one sh -c "kill -KILL $pid") &
+killer=$!
+run 0 up && err_has 'waiting for the controller' && wait "$killer" && out_has 'as process' && ! grep -q "as process $pid$" "$folder/out"
+ok 'up starts a new controller if the old one ends while up waits for it'
+
 exec 8<"$state/up.lock" && flock 8 && run 75 up --timeout 1s && err_has 'has not finished' && exec 8<&-
 ok 'up does not wait for ever for another up'
 
