@@ -125,6 +125,7 @@ libcli_a_SOURCES = \
   cli/personal/site_file.c cli/personal/site_file.h \
   cli/personal/slurm_start.c cli/personal/slurm_start.h \
   cli/personal/status.c cli/personal/status.h \
+  cli/personal/user_unit.c cli/personal/user_unit.h \
   cli/personal/workstation.c cli/personal/workstation.h \
   cli/pilot/baseline.c \
   cli/pilot/pilot.c cli/pilot/pilot.h \

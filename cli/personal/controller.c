@@ -15,13 +15,12 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
-#include "base/strings.h"
 #include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/personal/kept_jobs.h"
 #include "cli/personal/session.h"
 #include "cli/personal/site_file.h"
-#include "cli/text/user.h"
+#include "cli/personal/user_unit.h"
 #include "gpu/vendor.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -34,9 +33,10 @@
 #define PATIENCE_US (5 * MINUTE_US)
 #define START_US    HOUR_US /* after a restore, it first waits for the old leases */
 #define HUNG_US     MINUTE_US
+#define RESTART_US  (10 * SECOND_US)
 #define SILENCE_US  (3 * SECOND_US)
 enum { PAUSE_US = 3000, SLOW_PAUSE_US = 100000 };
-enum { ANSWER_MS = 60000, LOG_BYTES = 16 << 20, LOG_LINES = 3 };
+enum { LOG_BYTES = 16 << 20, LOG_LINES = 3 };
 
 /* Create the directory of `path`, and check that nobody else controls it. */
 static int prepare_directory(const struct command *command, const char *path)
@@ -176,86 +176,11 @@ void controller_print_log(const struct command *command, const Wafer__Site *site
         message_fail(command, EXIT_UNREACHABLE, "%s: %s", name, line);
 }
 
-/* ---- systemd ---- */
-
-/* Whether the command succeeds, and prints `wanted`. */
-static bool prints(char *const *words, const char *wanted)
-{
-    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
-    const struct process_options process = { .arguments = words,
-                                             .input = PROCESS_DEV_NULL,
-                                             .errors = PROCESS_DEV_NULL };
-    int status = process_run(&process, ANSWER_MS, LOG_BYTES, &output);
-    owned(free) char *text = buffer_text(&output);
-
-    return status == 0 && strstr(text, wanted);
-}
-
-static bool user_lingers(void)
-{
-    owned(free) char *path = text_format("/var/lib/systemd/linger/%s", user_name(geteuid()));
-
-    return access(path, F_OK) == 0;
-}
-
-static bool ends_at_logout(pid_t pid)
-{
-    owned(free) char *cgroup = text_of_file("/proc/%d/cgroup", (int)pid);
-    owned(strings_done) struct strings words = { NULL, 0 };
-
-    if (strstr(cgroup, "/user@"))
-        return !user_lingers();
-    strings_add_all(&words, "busctl", "get-property", "org.freedesktop.login1",
-                    "/org/freedesktop/login1", "org.freedesktop.login1.Manager",
-                    "KillUserProcesses", NULL);
-    return strstr(cgroup, "/session-") && prints(words.items, "true");
-}
-
 void controller_warn_of_logout(const struct command *command, const Wafer__Site *site)
 {
-    if (ends_at_logout(controller_pid(site)))
+    if (user_unit_ends_at_logout(controller_pid(site)))
         message_note(command, "warning: logging out stops the controller and its jobs; to prevent "
                               "that, run 'loginctl enable-linger'");
-}
-
-/* A user manager ends at logout unless the user lingers. Then a detached process may last longer.
- * A unit would leave a surrounding Slurm allocation, with its limits and its end. */
-static bool prefers_unit(void)
-{
-    const char *runtime = getenv("XDG_RUNTIME_DIR");
-    owned(free) char *manager = text_format("%s/systemd/private", runtime ? runtime : "/-");
-
-    return !getenv("SLURM_CPUS_ON_NODE") && access(manager, F_OK) == 0 &&
-           (user_lingers() || ends_at_logout(getpid()));
-}
-
-/* The unit is transient, so hosts that share the home directory do not get it. Its processes
- * outlive a crash of the controller. When systemd stops the unit, the jobs save first. */
-static bool start_unit(char *const *controller, const char *log_path)
-{
-    static const char *const passed[] = {
-        "PATH=",       "HOME=",           "XDG_",       "SSH_AUTH_SOCK=",
-        "KRB5CCNAME=", "SLURM_CONF=",     "WAFER_RUN_", "LD_LIBRARY_PATH=",
-        "WAFER_UP_",   "WAFER_CA_BUNDLE="
-    };
-    owned(strings_done) struct strings words = { NULL, 0 };
-    owned(free) char *client = installed_path("wafer", NULL, BINDIR "/wafer");
-
-    strings_add_all(&words, "systemd-run", "--user", "--quiet", "--collect",
-                    "--description=Waferd personal controller", "-p", "KillMode=process", "-p",
-                    "Restart=on-abnormal", "-p", "TimeoutStopSec=10min", "-p",
-                    "ExecStop=/bin/sh -c 'test -z \"$$MAINPID\" || exec \"$$W_CLIENT\" down --yes'",
-                    NULL);
-    strings_add(&words, text_format("--unit=waferd-%d", (int)getpid()));
-    strings_add(&words, text_format("--setenv=W_CLIENT=%s", client));
-    strings_add(&words, text_format("--property=StandardOutput=append:%s", log_path));
-    for (char **variable = environ; *variable; variable++)
-        for (size_t i = 0; i < ELEMENTS(passed); i++)
-            if (strncmp(*variable, passed[i], strlen(passed[i])) == 0)
-                strings_add(&words, text_format("--setenv=%s", *variable));
-    strings_add_all(&words, "--service-type=notify", "--", controller[0], controller[1],
-                    controller[2], NULL);
-    return prints(words.items, "");
 }
 
 /* ---- start and stop ---- */
@@ -290,6 +215,25 @@ static int try_socket(const Wafer__Site *site, int64_t timeout_us)
 bool controller_responds(const Wafer__Site *site)
 {
     return try_socket(site, HUNG_US / 2) == 0;
+}
+
+pid_t controller_await_restart(const struct command *command, const Wafer__Site *site)
+{
+    int64_t began_us = boottime_us();
+    pid_t pid = controller_pid(site);
+    bool is_silent = true;
+
+    if (pid)
+        return pid;
+    while (boottime_us() - began_us < RESTART_US && user_unit_may_restart(site->state_dir) &&
+           try_socket(site, SILENCE_US) != 0) {
+        if (is_silent && boottime_us() - began_us > SILENCE_US) {
+            is_silent = false;
+            message_note(command, "waiting for systemd to restart the controller");
+        }
+        usleep(SLOW_PAUSE_US);
+    }
+    return controller_pid(site);
 }
 
 /* Wait until the controller listens. `child` is its process if this one has started it, else 0.
@@ -371,7 +315,7 @@ static int start_process(const struct command *command, const struct personal *p
     owned(free) char *agent = session_link_agent(site);
     setenv("SSH_AUTH_SOCK", agent, true);
     session_record_groups(site);
-    if (prefers_unit() && start_unit(words, log_path))
+    if (user_unit_is_preferred() && user_unit_start(site->state_dir, words, log_path))
         return 0;
     pid_t pid = process_start(&(struct process_options){ .arguments = words,
                                                          .input = PROCESS_DEV_NULL,
@@ -392,29 +336,43 @@ void controller_note_failed_check(const Wafer__Site *site)
     files_replace(AT_FDCWD, record, CHECK_FAILED, strlen(CHECK_FAILED), NULL);
 }
 
+/* `before` and `now` are from describe_files(). NULL: the controller can keep running. */
+static const char *restart_reason(const Wafer__Site *site, const char *before, const char *now)
+{
+    return strcmp(before, CHECK_FAILED) == 0  ? CHECK_FAILED
+           : strcmp(before, now) != 0         ? "its files have changed"
+           : controller_has_lost_socket(site) ? "its socket was deleted"
+           : session_has_new_groups(site)     ? "your groups have changed"
+                                              : NULL;
+}
+
+static int stop_because(const struct command *command, const struct personal *personal,
+                        const Wafer__Site *site, const char *why)
+{
+    int exit = site_file_check(command, personal->site_file);
+
+    if (exit)
+        return exit;
+    message_note(command, "restarting the controller, because %s", why);
+    return controller_stop_for_restart(command, site);
+}
+
 int controller_start(const struct command *command, const struct personal *personal,
                      const Wafer__Site *site)
 {
     owned(free) char *record = text_format("%s/started", site->state_dir);
     owned(free) char *before = text_of_file("%s", record), *now = describe_files(personal);
-    int exit;
 
-    if (controller_pid(site)) {
+    /* The first controller may be ending, and the second is then its successor from systemd. */
+    for (int count = 0; count < 2 && controller_await_restart(command, site); count++) {
         free(session_link_agent(site));
-        const char *why = strcmp(before, CHECK_FAILED) == 0  ? CHECK_FAILED
-                          : strcmp(before, now) != 0         ? "its files have changed"
-                          : controller_has_lost_socket(site) ? "its socket was deleted"
-                          : session_has_new_groups(site)     ? "your groups have changed"
-                                                             : NULL;
-        if (why) {
-            if ((exit = site_file_check(command, personal->site_file)))
-                return exit;
-            message_note(command, "restarting the controller, because %s", why);
-            if ((exit = controller_stop_for_restart(command, site)))
-                return exit;
-        } else if ((exit = await_socket(command, site, 0)) != -ESRCH) {
+        const char *why = restart_reason(site, before, now);
+        int exit =
+            why ? stop_because(command, personal, site, why) : await_socket(command, site, 0);
+        if (why && !exit)
+            break;
+        if (exit != -ESRCH)
             return exit;
-        }
     }
     files_make_parents(AT_FDCWD, record);
     files_replace(AT_FDCWD, record, now, strlen(now), &(struct replace_options){ .no_sync = true });
@@ -441,14 +399,14 @@ int controller_stop(const struct command *command, const Wafer__Site *site)
     owned(fd_close) int log = open(log_path, O_RDONLY | O_CLOEXEC);
     off_t logged = log < 0 ? 0 : lseek(log, 0, SEEK_END);
     int64_t began_us = boottime_us();
-    pid_t pid = controller_pid(site);
+    pid_t signalled = 0;
     bool is_silent = true;
 
-    if (pid) {
-        kill(pid, SIGTERM);
-        kill(pid, SIGCONT);
-    }
-    for (; controller_pid(site); usleep(is_silent ? PAUSE_US : SLOW_PAUSE_US)) {
+    for (pid_t pid; (pid = controller_await_restart(command, site)); signalled = pid) {
+        if (pid != signalled) {
+            kill(pid, SIGTERM);
+            kill(pid, SIGCONT);
+        }
         if (boottime_us() - began_us > PATIENCE_US)
             return message_fail(command, EXIT_BUSY,
                                 "the controller (process %d) does not stop" HINT
@@ -458,6 +416,7 @@ int controller_stop(const struct command *command, const Wafer__Site *site)
             is_silent = false;
             message_note(command, "waiting for the controller to stop; see %s", log_path);
         }
+        usleep(is_silent ? PAUSE_US : SLOW_PAUSE_US);
     }
     warn_of_slurm_jobs(command, log, logged);
     return 0;

@@ -18,6 +18,8 @@ int controller_lock(const struct command *command, const struct personal *person
 struct command controller_command(const struct command *command, const Wafer__Site *site);
 
 pid_t controller_pid(const Wafer__Site *site); /* 0: it is not running */
+/* As controller_pid(), but first wait a few seconds if systemd is restarting it after a crash. */
+pid_t controller_await_restart(const struct command *command, const Wafer__Site *site);
 /* Whether it is running, but one of its sockets has been deleted. */
 bool controller_has_lost_socket(const Wafer__Site *site);
 bool controller_responds(const Wafer__Site *site);
@@ -27,7 +29,7 @@ bool controller_responds(const Wafer__Site *site);
 int controller_start(const struct command *command, const struct personal *personal,
                      const Wafer__Site *site);
 /* Stop it and its agent, and wait. It first cancels its unused Slurm jobs. Programs keep running.
- */
+ * If it crashes meanwhile, the controller that systemd restarts is stopped too. */
 int controller_stop(const struct command *command, const Wafer__Site *site);
 /* The same, but the next agent keeps the faults that `wafer system fault` has injected. */
 int controller_stop_for_restart(const struct command *command, const Wafer__Site *site);

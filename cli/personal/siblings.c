@@ -66,7 +66,7 @@ static int stop_if_idle(const struct command *command, const struct personal *pe
     int64_t unfinished = 0;
     int exit = site_file_read(command, personal, false, &site);
 
-    if (exit || !site || !controller_pid(site) ||
+    if (exit || !site || !controller_await_restart(command, site) ||
         (exit = controller_lock(command, personal, &lock)))
         return exit;
     const struct command own = controller_command(command, site);

@@ -52,6 +52,30 @@ login 'wafer down --yes; wafer up; wafer wait --timeout 60s; wafer down' && with
     login 'systemctl --user list-units --all "waferd-*"' && out_has '0 loaded units'
 ok 'down removes the unit'
 
+# The delay keeps each restart pending while the next command begins.
+inside sh -c 'mkdir /etc/systemd/user/waferd-.service.d && printf "[Service]\nRestartSec=2\n" >/etc/systemd/user/waferd-.service.d/box.conf'
+units='systemctl --user list-units --all --plain --no-legend "waferd-*" | cut -d " " -f 1'
+crash='pid=$(pgrep -o -u ada -x waferd); kill -9 $pid; while [ -e /proc/$pid ]; do sleep 0.1; done'
+crash_during() { # COMMAND, which then waits for an answer of the controller
+    echo "kill -STOP \$(pgrep -o -u ada -x waferd); $1 & until ls -l /proc/\$!/fd | grep -q socket; do sleep 0.1; done; $crash; wait \$!"
+}
+
+login "systemctl --user daemon-reload; wafer up; $start_saver; $units >before; $crash; wafer up; $units | cmp - before" && has_unit
+ok 'after a crash, up waits for the controller that systemd restarts'
+
+login "$(crash_during 'wafer up'); $units | cmp - before; wafer show -o cols=state,attempt | grep 'RUNNING *1'" && has_unit
+ok 'up also waits for it after a crash during the command'
+
+login "$crash; wafer down --yes; $units | cmp - /dev/null" && out_has 'to save and stop' && within 60 has_stopped
+ok 'after a crash, down stops that controller and its job'
+
+login "wafer up; wafer wait --timeout 60s; $(crash_during 'wafer down --yes'); $units | cmp - /dev/null" && within 60 has_stopped
+ok 'down also stops it after a crash during the command'
+
+login "wafer up; $start_saver; systemctl --user stop 'waferd-*'; cat .local/state/waferd/*/waferd.log" && out_has 'the controller has stopped' &&
+    ! out_has 'waiting for systemd' && within 60 has_stopped && login 'wafer up; wafer wait --timeout 60s; wafer down'
+ok 'systemctl stop saves the job, and does not wait for a restart'
+
 "$top_srcdir/tests/man/readme_commands.sh" '$HOME/try' >"$root/home/ada/readme.sh" &&
     login 'wafer up; sh readme.sh; wafer down'
 ok "an installation runs the README's job and simulation"

@@ -377,10 +377,11 @@ int run_down(const struct command *command)
     if (exit || (site && ((exit = controller_lock(command, &personal, &lock)) ||
                           (exit = moved_home_follow(command, &personal, site)))))
         return exit;
-    if ((!site || !controller_pid(site)) && has_host)
+    bool is_running = site && controller_await_restart(command, site);
+    if (!is_running && has_host)
         return message_fail(command, EXIT_UNREACHABLE,
                             "--host needs the controller" HINT "run 'wafer up' first");
-    if (!site || !controller_pid(site)) {
+    if (!is_running) {
         message_note(command, "you have no controller running on this host");
         return 0;
     }
