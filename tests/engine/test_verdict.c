@@ -168,10 +168,11 @@ START_TEST(the_agents_review_gives_the_same_cause_as_one_decision)
 
     supervisors.loses_node = supervisors.has_slurm_signal = supervisors.has_broken_spool = false;
     end.cause = verdict_decide(&supervisors).cause;
-    end.detail = (char *)verdict_decide(&supervisors).detail;
+    end.detail = text_copy(verdict_decide(&supervisors).detail);
     verdict_review(&end, agents);
     ck_assert_int_eq(end.cause, verdict_decide(&all).cause);
     ck_assert_pstr_eq(end.detail, verdict_decide(&all).detail);
+    free(end.detail); /* as the agent does */
 }
 END_TEST
 

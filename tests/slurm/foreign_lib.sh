@@ -43,10 +43,13 @@ mkdir "$project" && cp helpers "$project" && chown -R 61235:61235 "$project" && 
 variables=PATH=/home/ada/venv/bin:/opt/waferd:/opt/driver:/usr/bin:/bin
 
 # The scripts kill and restart the controller, so they would not notice its crash.
+# Nor would they notice that of an agent whose attempt has ended. The batch script's shell reports it.
 finish() {
     documents_match
     ! describe_crashes "$ada/.local/state/waferd" | grep .
     ok "the controller's log has no sanitizer report or failed assertion"
+    ! grep -rsE '^(Segmentation fault|Aborted|Bus error)' "$far/.cache/waferd/output" | grep .
+    ok 'no agent has crashed in a Slurm job'
     end_report
 }
 

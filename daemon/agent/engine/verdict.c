@@ -1,5 +1,7 @@
 #include "engine/verdict.h"
 
+#include <stdlib.h>
+
 #include "base/memory.h"
 #include "model/attempt_files.h"
 
@@ -206,6 +208,8 @@ void verdict_review(Wafer__AttemptEnd *end, struct ending known)
 {
     ending_note_stop(&known, (struct reason){ end->cause, end->detail });
     struct verdict verdict = verdict_decide(&known);
+    char *detail = text_copy(verdict.detail); /* the verdict may borrow the end's own */
+    free(end->detail);
     end->cause = verdict.cause;
-    end->detail = (char *)verdict.detail;
+    end->detail = detail;
 }

@@ -101,8 +101,8 @@ char *verdict_text(const struct verdict *verdict);
  * describes it. The caller frees it. */
 char *verdict_warning(const struct ending *ending);
 
-/* Decide again on an end that a supervisor has reported, with the agent's facts in `known`. Only
- * `loses_node` replaces the detail, with a constant. */
+/* Decide again on an end that a supervisor has reported, with the agent's facts in `known`. The
+ * end must own its detail, which this replaces. */
 void verdict_review(Wafer__AttemptEnd *end, struct ending known);
 
 #endif

@@ -83,15 +83,14 @@ static Wafer__RunStatus *final_status(const struct hosted *attempt, bool loses_f
 {
     const Wafer__RunStatus *known = attempt->last ? attempt->last : attempt->slurm.provisional;
     Wafer__RunStatus status = *known;
-    Wafer__AttemptEnd end = attempt->last ? *known->end : *known->provisional->end;
 
-    verdict_review(&end, (struct ending){ .loses_node = !attempt->last && loses_files });
-    slurm_judge_end(attempt, &end);
-    status.end = &end;
+    status.end = attempt->last ? known->end : known->provisional->end;
     status.provisional = NULL;
     status.has_kept = false;
     status.checkpoint = NULL;
     Wafer__RunStatus *copy = MESSAGE_COPY(&status);
+    verdict_review(copy->end, (struct ending){ .loses_node = !attempt->last && loses_files });
+    slurm_judge_end(attempt, copy->end);
     copy->checkpoint = shared_checkpoint(attempt);
     return copy;
 }
