@@ -142,6 +142,13 @@ hands_over_at_requeue() {
     has_event "$chain" 'the script submitted a job with sbatch when Waferd stopped it'
 }
 
+cat >squeue <<'END'
+#!/bin/sh
+fault=~/fault.$SLURM_JOB_ID
+case " $* " in *' --me '*) [ ! -e "$fault" ] || eval "$(cat "$fault" && rm "$fault")" ;; esac
+exec /usr/bin/squeue "$@"
+END
+
 # A step's credential must outlast the start of all jobs, but its lifetime also delays each requeue.
 mkdir -p "$far/uninterrupted" &&
     install "$top_srcdir/tests/slurm/limit_trainer.sh" "$far/train" &&
@@ -153,6 +160,7 @@ AuthInfo=socket=/site/slurm/munge.sock,cred_expire=12
 MinJobAge=3600
 PartitionName=brief Nodes=ALL MaxTime=1
 PartitionName=other Nodes=ALL" &&
+    install squeue "$folder/cluster/site/bin" &&
     foreign_up --native --partition main
 ok 'the cluster starts'
 

@@ -30,7 +30,8 @@ void limit_plan(struct programs *programs, Wafer__RunLaunch *launch)
         inbox_plan_stop(programs);
 }
 
-/* The script leads a session of its own; see step/native.h. */
+/* The script leads a session of its own; see step/native.h. After its signal, Slurm soon kills
+ * this agent, which must first record the attempt's end. */
 static void find_successor(struct hosted *attempt, int64_t start_s, int64_t signal_s)
 {
     const ProtobufCBinaryData *packed = &attempt->launch->start->spec;
@@ -42,10 +43,14 @@ static void find_successor(struct hosted *attempt, int64_t start_s, int64_t sign
                                              .signal_s = has_script ? signal_s : start_s,
                                              .name = has_script ? batch_given_name(spec) : "",
                                              .script = has_script ? spec->program->script : "" };
-    struct successor found = *session ? slurm_job_find_successor(&search) : (struct successor){ 0 };
+    enum slurm_wait_ms wait_ms =
+        attempt->programs->run.is_signalled ? SLURM_BRIEFLY : SLURM_PATIENTLY;
+    struct successor found;
 
-    attempt->slurm.limit_end.has_successor = found.exists;
-    attempt->slurm.limit_end.other_successor = found.other_id;
+    if (*session && slurm_job_find_successor(&search, wait_ms, &found)) {
+        attempt->slurm.limit_end.has_successor = found.exists;
+        attempt->slurm.limit_end.other_successor = found.other_id;
+    }
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 

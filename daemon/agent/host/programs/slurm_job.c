@@ -4,11 +4,13 @@
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/minmax.h"
 #include "batch/gres.h"
+#include "io/clock.h"
 #include "io/process.h"
 #include "log/log.h"
 
@@ -30,11 +32,11 @@ static char *run(const char *const *arguments, int timeout_ms)
 }
 
 /* A profile may set these variables, which would hide a job or change the form of a time. */
-#define SQUEUE "env", "-u", "SQUEUE_PARTITION", "SLURM_TIME_FORMAT=%s", "squeue", "-h"
+#define SQUEUE "env", "-u", "SQUEUE_PARTITION", "SLURM_TIME_FORMAT=%s", "squeue"
 
 static char *ask_about(const char *id, const char *fields, int timeout_ms)
 {
-    const char *const arguments[] = { SQUEUE, "--states=all", "-O", fields, "-j", id, NULL };
+    const char *const arguments[] = { SQUEUE, "-h", "--states=all", "-O", fields, "-j", id, NULL };
 
     return run(arguments, timeout_ms);
 }
@@ -121,20 +123,34 @@ static bool may_continue_work(const char *id)
     return !has_fewer_gpus(id) || has_dependency(id);
 }
 
-/* Slurm records the session of each sbatch, by whatever path or library it was called. A missed
- * answer may start a second chain, so this waits longer than the other questions. A successor
- * with little left to do may have completed before the script ends. */
-struct successor slurm_job_find_successor(const struct successor_search *search)
+/* A missed answer may start a second chain, so this waits longer than the other questions, and
+ * asks again. The agent ignores SIGCHLD and gets no exit status, but each answer has a header.
+ * NULL: Slurm does not answer. */
+static char *list_own_jobs(enum slurm_wait_ms wait_ms)
 {
     const char *const arguments[] = { SQUEUE,  "--me",
                                       "--all", "--states=PD,CF,R,S,ST,CG,CD",
                                       "-O",    "JobID,StateCompact,AllocSID,SubmitTime,Name:0",
                                       NULL };
-    owned(free) char *text = run(arguments, 4 * SLURM_BRIEFLY);
+
+    for (int64_t until_us = boottime_us() + wait_ms * INT64_C(1000); boottime_us() < until_us;
+         sleep(1)) {
+        owned(free) char *text = run(arguments, 4 * SLURM_BRIEFLY);
+        if (*text)
+            return TAKE(text);
+    }
+    log_warning("squeue does not answer, so a job that the script has submitted may be missed");
+    return NULL;
+}
+
+/* Slurm records the session of each sbatch, by whatever path or library it was called. A successor
+ * with little left to do may have completed before the script ends. The header has no session. */
+static struct successor choose_successor(const struct successor_search *search, char *jobs)
+{
     struct successor found = { .exists = false };
     unsigned read_count = 0;
 
-    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
+    for (char *rest = jobs, *line; (line = strsep(&rest, "\n"));) {
         const char *id = strsep(&line, " ");
         if (!line || strcmp(id, slurm_job_id()) == 0)
             continue;
@@ -153,6 +169,16 @@ struct successor slurm_job_find_successor(const struct successor_search *search)
             found = (struct successor){ .exists = true, .other_id = strtoull(id, NULL, 10) };
     }
     return found;
+}
+
+bool slurm_job_find_successor(const struct successor_search *search, enum slurm_wait_ms wait_ms,
+                              struct successor *ret)
+{
+    owned(free) char *jobs = list_own_jobs(wait_ms);
+
+    if (jobs)
+        *ret = choose_successor(search, jobs);
+    return jobs != NULL;
 }
 
 /* True also if the cluster keeps no accounts. Other lines name the steps batch and extern. */

@@ -33,8 +33,10 @@ struct successor {
     uint64_t other_id; /* in Slurm, if each such job has another name and script; otherwise 0 */
 };
 
-/* Look for such a job in Slurm's queue. */
-struct successor slurm_job_find_successor(const struct successor_search *search);
+/* Look for such a job in Slurm's queue. A request that fails within `wait_ms` is repeated.
+ * Returns false if Slurm does not answer. */
+bool slurm_job_find_successor(const struct successor_search *search, enum slurm_wait_ms wait_ms,
+                              struct successor *ret);
 /* Whether Slurm is requeuing or ending it, or has signalled its steps for a preemption. False if
  * Slurm does not answer. */
 bool slurm_job_is_ending(void);
