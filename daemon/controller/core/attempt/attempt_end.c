@@ -7,6 +7,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "batch/retry_terms.h"
+#include "batch/time_limit.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/attempt/attempts_inside.h"
@@ -803,12 +804,11 @@ static bool forbids_rerun(const struct job *job, const struct end *end)
            !exit_has_progress(end->reported->exit);
 }
 
-/* Whether a script has taken the signal of a stop for its time limit, and submitted its successor.
- * Another attempt would start a second chain. */
-static bool has_handed_over(const struct job *job, const struct end *end)
+/* Whether a script has submitted its successor. Whatever has ended the attempt, another one would
+ * start a second chain. */
+static bool has_handed_over(const struct end *end)
 {
-    return end->reported->has_successor && !end->reported->is_requeued_in_slurm &&
-           job->state.state == WAFER__JOB__STATE__STOPPING;
+    return end->reported->has_successor && !end->reported->is_requeued_in_slurm;
 }
 
 /* A slower pool may be why the job has used up its time. */
@@ -837,11 +837,13 @@ static void choose_final_state(struct core *core, struct job *job, struct end *e
     if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->has_started && job_is_moved(job) &&
         job_is_in_fallback(job))
         name_fallback_pool(job, end);
-    if (end->final < 0 && has_handed_over(job, end)) {
+    if (end->final < 0 && has_handed_over(end)) {
+        bool was_stopped = job->state.state == WAFER__JOB__STATE__STOPPING;
         end->cause = WAFER__CAUSE__TIME_LIMIT;
         end->final = WAFER__JOB__STATE__TIMEOUT;
-        end_set_text(end, text_copy("the script submitted a job with sbatch when Waferd stopped it, "
-                                    "so the script does not run again"));
+        end_set_text(end, text_copy(was_stopped ? "the script submitted a job with sbatch when Waferd "
+                                                  "stopped it, so the script does not run again"
+                                                : SUCCESSOR_TEXT));
     }
     if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->reported->other_successor)
         name_successor(job, end);
