@@ -104,10 +104,14 @@ ends_as_expected() { # ROUND CASE
     [ "${2#*.}" != shared ] || retry_had_less_time "$id" || return
     [ "${2#*.}" != late ] || has_whole_time "$id"
 }
+describe_job() { # JOB
+    wafer events --limit 10000 "$1" | grep -v CHECKPOINT_
+    grep -rl "job $1: starts" "$far/.cache/waferd/output" | xargs -r tail -v -n 20
+} 2>&1
 compare_round() { # ROUND DESCRIPTION
     stop_script=$after_failure after_failure=
     for each in $cases; do
-        ends_as_expected "$1" "$each"
+        ends_as_expected "$1" "$each" || { describe_job "$(job_of "$1" "$each")" | sed 's/^/# /' && false; }
         ok "$2: $each"
     done
     after_failure=$stop_script
@@ -142,8 +146,19 @@ hands_over_at_requeue() {
     has_event "$chain" 'the script submitted a job with sbatch when Waferd stopped it'
 }
 
+# The controller polls only after Slurm has ended the job. scancel stands for the time limit, which takes a minute.
+succeeds_before_late_poll() {
+    printf '%s\n' '#!/bin/sh' '#SBATCH --mem=100M' 'touch ~/paused; sleep 3' >brief.sh
+    id=$(submit --queue cluster --set program.workdir=/u/grace brief.sh) || return
+    within 120 grep -qrs "job $id: ended" "$far/.cache/waferd/output" || return
+    cluster_run scancel "$(slurm_id "$id")" || return
+    within 120 is_idle || return
+    rm "$far/paused" && within 120 is "$id" .state SUCCEEDED
+}
+
 cat >squeue <<'END'
 #!/bin/sh
+while [ -e ~/paused ] && [ -z "$SLURM_JOB_ID" ]; do sleep 0.1; done
 fault=~/fault.$SLURM_JOB_ID
 case " $* " in *' --me '*) [ ! -e "$fault" ] || eval "$(cat "$fault" && rm "$fault")" ;; esac
 exec /usr/bin/squeue "$@"
@@ -165,6 +180,9 @@ PartitionName=other Nodes=ALL" &&
 ok 'the cluster starts'
 
 if [ "$whole_round" != night ]; then
+    succeeds_before_late_poll
+    ok 'a script that has exited with 0 succeeds, although Slurm ends its job before the next poll'
+
     start_round day true &&
         saves_at cancel &&
         saves_at requeue &&

@@ -132,16 +132,25 @@ bool slurm_ending_is_certain(const struct slurm_ending *ending)
     return ending->now_us > expiry_us && (batch->has_run || ending->stop || state > SLURM_PENDING);
 }
 
-/* Whether the agent's cause holds although the Slurm job has ended. */
-static bool has_own_cause(const Wafer__AttemptEnd *end, enum slurm_state state)
+/* Whether the agent's cause holds although the Slurm job has ended. A job that has exited by itself
+ * has not caused its program's end. A late poll finds that state if the agent could not wait.
+ */
+static bool has_own_cause(const struct slurm_ending *ending)
 {
+    const Wafer__AttemptEnd *end = ending->end;
+    enum slurm_state state = state_of(ending);
+
+    if (!end)
+        return false;
     if (end->cause == WAFER__CAUSE__FINISHED)
         return end->before_slurm_signal || !is_killed(state);
     if (state == SLURM_CANCELLED || state == SLURM_OUT_OF_MEMORY)
         return false;
     bool names_signal =
         end->cause == WAFER__CAUSE__PREEMPTED || end->cause == WAFER__CAUSE__TIME_LIMIT;
-    return end->before_slurm_signal || end->at_slurm_limit ||
+    bool has_exited = state == SLURM_ENDED && ending->batch->status.has_exited;
+    bool knows_why = !end->is_last_sign && end->cause != WAFER__CAUSE__PREEMPTED;
+    return end->before_slurm_signal || end->at_slurm_limit || (has_exited && knows_why) ||
            (state == SLURM_FORGOTTEN && names_signal);
 }
 
@@ -218,7 +227,7 @@ Wafer__AttemptEnd slurm_ending_decide(const struct slurm_ending *ending, char **
     enum slurm_state state = state_of(ending);
     Wafer__AttemptEnd end =
         ending->end ? *ending->end : (Wafer__AttemptEnd)WAFER__ATTEMPT_END__INIT;
-    bool is_own = has_own_cause(&end, state) || has_cause_without_next_run(ending);
+    bool is_own = has_own_cause(ending) || has_cause_without_next_run(ending);
 
     *ret_text = NULL;
     end.system = NULL; /* a slot is not a machine that could be blamed */

@@ -116,8 +116,10 @@ static void ask_for_cause(struct hosted *attempt, const Wafer__RunStatus *status
         return;
     slurm->has_asked_slurm = true;
     struct slurm_run *run = &attempt->programs->run;
-    bool is_native_script = attempt->launch->native_dir != NULL;
-    if (is_native_script && !run->is_signalled && slurm_job_is_ending())
+    bool must_ask = attempt->launch->native_dir && !run->is_signalled;
+    enum slurm_job_state state = must_ask ? slurm_job_state() : SLURM_JOB_UNSURE;
+    slurm->has_exited_first = state == SLURM_JOB_RUNNING;
+    if (state == SLURM_JOB_ENDING)
         slurm_run_note_signal(run);
     limit_ask(attempt);
     if (slurm->limit_end.stage == LIMIT_WARNED && limit_judge_if_saved(attempt) == LIMIT_CONTINUES)
@@ -275,7 +277,7 @@ void slurm_judge_end(const struct hosted *attempt, Wafer__AttemptEnd *end)
         SET(end, asks_for_retry, true);
     if (slurm_run_retries(run) && end->exit)
         SET(end->exit, retried_without_save, !slurm_run_has_advanced(&ending));
-    if (run->first == FIRST_END)
+    if (run->first == FIRST_END || (run->first == FIRST_UNKNOWN && attempt->slurm.has_exited_first))
         SET(end, before_slurm_signal, true);
     if (run->is_at_limit)
         SET(end, at_slurm_limit, true);

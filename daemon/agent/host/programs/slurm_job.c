@@ -199,13 +199,17 @@ static bool says_running(const char *text)
 }
 
 /* During the grace time of a preemption, the job is still running, and only its steps know. */
-bool slurm_job_is_ending(void)
+enum slurm_job_state slurm_job_state(void)
 {
     owned(free) char *text = ask_squeue("PreemptTime,State", SLURM_BRIEFLY);
 
-    if (*text && !says_running(text))
-        return true;
-    return isdigit((unsigned char)*text) && may_have_had_steps();
+    if (!*text)
+        return SLURM_JOB_UNSURE;
+    if (!says_running(text))
+        return SLURM_JOB_ENDING;
+    if (!isdigit((unsigned char)*text))
+        return SLURM_JOB_RUNNING;
+    return may_have_had_steps() ? SLURM_JOB_ENDING : SLURM_JOB_UNSURE;
 }
 
 /* scontrol would also requeue a job that has just been cancelled. */

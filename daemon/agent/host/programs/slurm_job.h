@@ -37,9 +37,14 @@ struct successor {
  * Returns false if Slurm does not answer. */
 bool slurm_job_find_successor(const struct successor_search *search, enum slurm_wait_ms wait_ms,
                               struct successor *ret);
-/* Whether Slurm is requeuing or ending it, or has signalled its steps for a preemption. False if
- * Slurm does not answer. */
-bool slurm_job_is_ending(void);
+
+enum slurm_job_state {
+    SLURM_JOB_UNSURE,  /* Slurm does not answer, or a preemption has had no step to signal */
+    SLURM_JOB_RUNNING, /* Slurm has not begun to end the job */
+    SLURM_JOB_ENDING,  /* Slurm requeues or ends it, or has signalled its steps for a preemption */
+};
+
+enum slurm_job_state slurm_job_state(void);
 /* Does nothing unless the job is still running. */
 void slurm_job_requeue(void);
 

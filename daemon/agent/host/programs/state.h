@@ -78,6 +78,7 @@ struct programs {
 
 struct slurm_attempt {             /* see slurm.c; times are CLOCK_BOOTTIME, or 0 */
     bool has_asked_slurm;          /* Slurm was asked whether it ended the program */
+    bool has_exited_first;         /* Slurm has answered that the job was still running */
     Wafer__Cause stop;             /* the cause of the controller's stop request */
     time_t stopped_s;              /* the wall-clock time of the first stop by Waferd */
     bool has_core_stop;            /* some stop request was not for Slurm's time limit */
