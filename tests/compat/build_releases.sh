@@ -1,21 +1,12 @@
 #!/bin/sh
-# build_releases.sh DIR [VERSION...] - build earlier releases (default: all) from the Git history, for WAFERD_RELEASES_DIR.
-#   Each build stays in CACHE/releases/COMMIT, and DIR/VERSION is a link to it.
+# build_releases.sh DIR [VERSION...] - build the two previous releases, or the named ones, from the Git history.
+#   DIR is for WAFERD_RELEASES_DIR. Each build stays in CACHE/releases/COMMIT, and DIR/VERSION is a link to it.
 # build_releases.sh --commit [VERSION] - print the commit of a release (default: the last).
 # build_releases.sh --last - print the version of the last release.
 set -eu
-releases='0.1.0 46680f0
-0.2.0 4a62a4dc
-0.3.0 69f60df6
-0.4.0 520b168e
-0.5.0 e46ed638
-0.6.0 54579207
-0.7.0 ca6ce3b8
-0.8.0 5509a715
-0.9.0 0a2f51dc
-0.10.0 70e173a4
-0.11.0 efba3f86
-0.12.0 60069ff9'
+# This release must refuse the first, and work with the last.
+releases='0.12.0 60069ff9
+0.13.0 1854fc2b'
 
 commit_of() { echo "$releases" | sed -n "s/^$1 //p" | tail -n 1 | grep . || { echo "unknown release '$1'" >&2 && exit 64; }; }
 
