@@ -49,3 +49,5 @@ EXTRA_DIST += tests/compat/0.12.0-fallback.tar.gz tests/compat/0.12.0-access.tar
   tests/compat/0.12.0-restarts.tar.gz tests/compat/0.12.0-slurm.tar.gz tests/compat/namespace_lib.sh tests/compat/access_lib.sh \
   tests/compat/record_fallback.sh tests/compat/record_access.sh tests/compat/record_mail.sh tests/compat/record_restarts.sh \
   tests/compat/record_slurm.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.13.0.sh tests/compat/programs_0.13.0.sh tests/compat/loops_0.13.0.sh
+EXTRA_DIST += tests/compat/0.13.0.tar.gz tests/compat/0.13.0-programs.tar.gz tests/compat/0.13.0-loops.tar.gz
