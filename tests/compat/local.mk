@@ -51,3 +51,4 @@ EXTRA_DIST += tests/compat/0.12.0-fallback.tar.gz tests/compat/0.12.0-access.tar
   tests/compat/record_slurm.sh
 dist_check_SCRIPTS += tests/compat/upgrade_0.13.0.sh tests/compat/programs_0.13.0.sh tests/compat/loops_0.13.0.sh
 EXTRA_DIST += tests/compat/0.13.0.tar.gz tests/compat/0.13.0-programs.tar.gz tests/compat/0.13.0-loops.tar.gz
+EXTRA_DIST += tests/compat/mail_lib.sh

@@ -1,27 +1,9 @@
 #!/bin/sh
 # The pending mail of release 0.12.0 is sent, and its jobs keep their recipients. record_mail.sh describes the jobs.
 # shellcheck disable=SC1091,SC2154,SC2034 # the libraries have the variables
-: "${top_srcdir:=$(dirname "$0")/../..}"
-exim_package=$("$top_srcdir/scripts/install-deps" --cache)/mail
-. "$(dirname "$0")/namespace_lib.sh"
-. "$top_srcdir/tests/peers/exim.sh"
-exim_is_installed || {
-    [ "${WAFERD_REQUIRE_PEERS-}" != 1 ] || { echo 'Bail out! missing: Exim (scripts/install-deps mail)' && exit 99; }
-    echo '1..0 # SKIP missing: Exim (scripts/install-deps mail)' && exit
-}
-trap 'exim_stop; clean' EXIT
-speed=1
-boot_desk && exim_prepare && exim_start && (umask 077 && echo "$exim_password" >"$folder/password") || exit 99
-settings="$(exim_settings "$exim/server.pem" "$folder/password")
+. "$(dirname "$0")/mail_lib.sh"
+settings="$mail_settings
 webhooks: [{name: operators, url: 'mailto:ops', on: [SYSTEM_DOWN, SYSTEM_DRAINED, SYSTEM_UP]}]"
-
-# gets NAME SUBJECT...: the mails to that user are exactly these.
-gets() {
-    address=$1@example.org
-    shift
-    within 120 has_mails "$address" $# && same "$(subjects_to "$address")" "$(printf '%s\n' "$@" | sort)"
-}
-was_sent() { subjects_to "$1@example.org" | grep -qxF "$2"; } # NAME SUBJECT
 
 for source in snapshot journal; do
     unpack 0.12.0-mail
@@ -49,7 +31,6 @@ for source in snapshot journal; do
         gets cleo 'array 3 sweep: STARTED' 'array 3 sweep: 1 SUCCEEDED, 1 FAILED'
     ok "an array that has started sends only the mail about its end: $source"
 
-    within 20 all_free && stop_agent && stop_all && exim_stop || exit 99
-    rm -r "$folder/state" "$folder/vault" "$folder/spool" "$exim/boxes/new" && exim_start || exit 99
+    close_fixture || exit 99
 done
 finish
