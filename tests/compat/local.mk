@@ -52,3 +52,5 @@ EXTRA_DIST += tests/compat/0.12.0-fallback.tar.gz tests/compat/0.12.0-access.tar
 dist_check_SCRIPTS += tests/compat/upgrade_0.13.0.sh tests/compat/programs_0.13.0.sh tests/compat/loops_0.13.0.sh
 EXTRA_DIST += tests/compat/0.13.0.tar.gz tests/compat/0.13.0-programs.tar.gz tests/compat/0.13.0-loops.tar.gz
 EXTRA_DIST += tests/compat/mail_lib.sh
+dist_check_SCRIPTS += tests/compat/holds.sh tests/compat/array_mail.sh
+EXTRA_DIST += tests/compat/0.13.0-holds.tar.gz tests/compat/holds_lib.sh tests/compat/record_holds.sh
