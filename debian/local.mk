@@ -1,7 +1,7 @@
 # debian — the packages: `make deb` builds them from what `make dist` packs, in packages/
 EXTRA_DIST += debian/changelog debian/control debian/copyright debian/rules debian/source/format \
   debian/wafer.docs debian/wafer.install debian/waferd.install debian/waferd.postrm debian/waferd.prerm \
-  debian/waferd.preinst debian/waferd.postinst
+  debian/waferd.postinst
 
 deb: dist
 	rm -rf packages && $(MKDIR_P) packages

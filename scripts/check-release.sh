@@ -9,7 +9,7 @@
 # shellcheck shell=sh
 
 # The function of the part NAME is part_NAME. Each part builds and installs what it needs, so any can run first.
-parts='peers            install the peers, and build every earlier release
+parts='peers            install the peers, and build the two previous releases
 builds           the Debian packages, the build with sanitizers and the other architecture
 lint             the lint of the whole tree
 core             the unit tests, and the scripts of no other part

@@ -9,8 +9,8 @@ project=$folder/project plans=$folder/plans runs=$folder/runs
 mkdir -p "$project/scripts" "$project/tests/compat" "$project/tests/e2e" "$project/tests/base" "$project/tests/fuzz" "$folder/bin"
 for file in check scripts/check-lib.sh scripts/check-release.sh scripts/build-lib.sh scripts/quick-build.mk tests/run-script; do cp "$top_srcdir/$file" "$project/$file"; done
 last_release=$("$top_srcdir/tests/compat/build_releases.sh" --last)
-[ -x "$top_srcdir/tests/compat/releases_$last_release.sh" ] && [ -f "$top_srcdir/tests/compat/$last_release.tar.gz" ]
-ok 'the release that CI builds has a test of its executables, and its stored data'
+[ -x "$top_srcdir/tests/compat/upgrade_$last_release.sh" ] && [ -f "$top_srcdir/tests/compat/$last_release.tar.gz" ]
+ok 'the release that CI builds has an archive of its stored data, and a test of it'
 
 cd "$project" || exit 99
 mkdir tests/combinations

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <pwd.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,10 +20,8 @@
 #include "config.h"
 #include "io/clock.h"
 #include "model/bind/bind_field.h"
-#include "model/trainer/older_spec.h"
 #include "model/request.h"
 #include "net/client.h"
-#include "net/hello.h"
 
 #define PROGRAM           "wafer " PACKAGE_VERSION
 #define ANSWER_TIMEOUT_MS 30000 /* and to the first word: somebody may have to type a password */
@@ -118,9 +115,10 @@ int connection_refused(const struct command *command, int error, const struct di
                             "%s" HINT "'systemctl status waferd' shows what it waits for",
                             diag->text);
     case -EPROTONOSUPPORT:
-        return message_fail(command, EXIT_PROTOCOL,
-                            "%s" HINT "use a client of the same version as the controller",
-                            diag->text);
+        return message_fail(command, EXIT_PROTOCOL, "%s" HINT "%s", diag->text,
+                            command->address->level == LEVEL_PERSONAL
+                                ? "run 'wafer up' to restart the controller with this version"
+                                : "use a client of the same version as the controller");
     case -EPROTO:
     case -EMSGSIZE:
         return message_fail(
@@ -269,36 +267,6 @@ static const char *find_garbled(const ProtobufCMessage *message)
     return NULL;
 }
 
-static Wafer__JobSpec *spec_of(const Wafer__Request *request)
-{
-    switch (request->body_case) {
-    case WAFER__REQUEST__BODY_SUBMIT: return request->submit->spec;
-    case WAFER__REQUEST__BODY_PLAN: return request->plan->spec;
-    case WAFER__REQUEST__BODY_SERVICE_UP: return request->service_up->spec;
-    case WAFER__REQUEST__BODY_PILOT_NEW: return request->pilot_new->spec->job;
-    default: return NULL;
-    }
-}
-
-/* Remove the fields that a controller of 0.7.0 or earlier refuses, and that no option has asked
- * for. */
-static void fit_older_controller(const struct connection *connection, Wafer__Request *request)
-{
-    const char *peer = client_peer_program(connection->client);
-
-    if (connection_is_at_least(connection, "0.8.0"))
-        return;
-    if (request->body_case == WAFER__REQUEST__BODY_SUBMIT)
-        request->submit->paths = NULL;
-    if (request->body_case == WAFER__REQUEST__BODY_CHECKPOINT_PRUNE)
-        request->checkpoint_prune->has_keep_bases = false;
-    if (spec_of(request) && spec_drop_implied_keys(spec_of(request)))
-        message_note(connection->command,
-                     "the controller is %s, so the job gets no trainer adapter, and has the same "
-                     "number of systems in a fallback pool; upgrade the controller",
-                     peer);
-}
-
 /* A negative errno; connection_gone() tells it. */
 static int send_request(struct connection *connection, Wafer__Request *request)
 {
@@ -307,7 +275,6 @@ static int send_request(struct connection *connection, Wafer__Request *request)
     const char *garbled = find_garbled(&request->base);
     if (garbled)
         return went_wrong(connection, diag_fail(&diag, -EILSEQ, "%s: not UTF-8", garbled), &diag);
-    fit_older_controller(connection, request);
     request->id = ++connection->last_id;
     int r = client_send(connection->client, request, &diag);
     if (r == 0 && request_changes_state(request)) {
@@ -412,18 +379,6 @@ int connection_receive(struct connection *connection, Wafer__Response **ret)
         return message_refused(connection->command, response->error);
     *ret = TAKE(response);
     return 0;
-}
-
-bool connection_is_legacy(const struct connection *connection)
-{
-    return client_peer_minor(connection->client) < NET_MINOR_STRICT;
-}
-
-bool connection_is_at_least(const struct connection *connection, const char *release)
-{
-    owned(free) char *program = text_format("waferd %s", release);
-
-    return strverscmp(client_peer_program(connection->client), program) >= 0;
 }
 
 bool connection_is_broken(const struct connection *connection)
@@ -581,15 +536,6 @@ int connection_find_namesakes(struct connection *connection, const char *name, b
 
     *ret_found = number_parse_whole(name, UINT32_MAX - 1, &number) == 0;
     *ret_uid = (uint32_t)number;
-    if (connection_is_legacy(connection)) { /* it cannot be asked */
-        const struct passwd *entry = connection->ssh ? NULL : getpwnam(name);
-        if (connection->ssh && !*ret_found)
-            message_note(connection->command,
-                         "this controller is too old to look up user names: use a uid");
-        *ret_found |= entry != NULL;
-        *ret_uid = entry ? entry->pw_uid : *ret_uid;
-        return 0;
-    }
     user.name = (char *)name;
     body.users = users;
     body.n_users = 1;
@@ -625,7 +571,7 @@ static void look_up(struct connection *connection, Wafer__Accounts *accounts)
     request.id = LOOKUP_ID;
     request.body_case = WAFER__REQUEST__BODY_ACCOUNTS;
     request.accounts = accounts;
-    if (connection_is_legacy(connection) || client_send(connection->client, &request, &diag) < 0)
+    if (client_send(connection->client, &request, &diag) < 0)
         return;
     while (client_receive(connection->client, limit_ms, &response, &diag) == 0) {
         if (response->id == LOOKUP_ID) {

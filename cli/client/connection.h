@@ -38,11 +38,6 @@ int connection_answer(struct connection *connection, Wafer__Response **ret);
 /* The same, but an error is told and its code returned. */
 int connection_receive(struct connection *connection, Wafer__Response **ret);
 
-/* The controller is version 0.1.0. */
-bool connection_is_legacy(const struct connection *connection);
-/* The controller is of `release`, such as "0.5.0", or a later one. */
-bool connection_is_at_least(const struct connection *connection, const char *release);
-
 int connection_fd(const struct connection *connection); /* to poll beside others */
 
 /* Nothing more can come; it was told. */

@@ -212,9 +212,11 @@ static int try_socket(const Wafer__Site *site, int64_t timeout_us)
     return r;
 }
 
-bool controller_responds(const Wafer__Site *site)
+const char *controller_obstacle(const Wafer__Site *site)
 {
-    return try_socket(site, HUNG_US / 2) == 0;
+    int r = try_socket(site, HUNG_US / 2);
+
+    return r == 0 ? NULL : r == -EPROTONOSUPPORT ? "is of another release" : "does not respond";
 }
 
 pid_t controller_await_restart(const struct command *command, const Wafer__Site *site)

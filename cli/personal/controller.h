@@ -22,7 +22,8 @@ pid_t controller_pid(const Wafer__Site *site); /* 0: it is not running */
 pid_t controller_await_restart(const struct command *command, const Wafer__Site *site);
 /* Whether it is running, but one of its sockets has been deleted. */
 bool controller_has_lost_socket(const Wafer__Site *site);
-bool controller_responds(const Wafer__Site *site);
+/* Why it serves no request, such as "does not respond", or NULL if it does. */
+const char *controller_obstacle(const Wafer__Site *site);
 /* Start it in the background unless it runs, and wait until it listens. Restart it first if it has
  * lost a socket, or if the site file or the executable has changed since it started. Replace it if
  * it ends before it answers: after `kill -9`, it holds its lock until its last thread has ended. */

@@ -8,7 +8,7 @@
 
 /* Add the pool and the agent's option for it. */
 void cpu_pool_append(Wafer__Site *site);
-/* Add it to the file of a site from release 0.4.0, whose scripts keep their default queue. This
+/* Add it to the file of an older site, whose scripts keep their default queue. This
  * happens once, so that the owner can remove the pool again. Returns an exit status. */
 int cpu_pool_upgrade(const struct command *command, const struct personal *personal,
                      Wafer__Site **site);

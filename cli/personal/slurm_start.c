@@ -202,7 +202,6 @@ void slurm_start_warn(const struct command *command, struct connection *connecti
     const Wafer__SlurmPool *pool = remote_pool_named(site, job->queue);
     if (!pool || pool->agent)
         return;
-    /* A controller of release 0.9.0 submits no waiting job to Slurm, and gives no reason. */
     bool asks = may_wait && pool->native && job->needs_controller;
     owned(free) char *why =
         (asks ? await_tasks(connection, spec, job, &count) : reason_to_wait(spec, pool))

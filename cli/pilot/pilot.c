@@ -350,7 +350,7 @@ static int launch(const struct command *command, struct connection **connection,
         bool sends_code = is_first && body.index == 0;
         body.snapshot = sends_code ? program->snapshot : NULL;
         bool has_files = sends_code && job->code && job->code->n_files;
-        body.code = has_files && connection_is_at_least(*connection, "0.8.0") ? job->code : NULL;
+        body.code = has_files ? job->code : NULL;
         exit = connection_call_again(connection, &request, PILOTS | BIT(WAFER__RESPONSE__BODY_JOB),
                                      &response);
         bool is_job = !exit && response->body_case == WAFER__RESPONSE__BODY_JOB;

@@ -33,9 +33,8 @@ static int change_job(struct selection *jobs, const char *verb, Wafer__Target *t
         return EXIT_FAILURE;
     hold.target = release.target = requeue.target = target;
     hold.has_requeue = hold.requeue = keyword_equal(verb, "requeuehold");
-    /* A controller of 0.4.0 always terminates the script, and rejects the field. */
-    requeue.has_terminate = requeue.terminate = connection_is_at_least(jobs->connection, "0.5.0");
-    hold.has_terminate = hold.terminate = hold.requeue && requeue.terminate;
+    requeue.has_terminate = requeue.terminate = true;
+    hold.has_terminate = hold.terminate = hold.requeue;
     if (keyword_equal(verb, "release")) {
         request.body_case = WAFER__REQUEST__BODY_RELEASE;
         request.release = &release;
@@ -125,7 +124,7 @@ int changes_apply(struct selection *jobs, const char *verb, char **ids)
         return supervisor_requeue()
                    ? 0
                    : slurm_fail(jobs->command, "the job cannot requeue itself: no controller is "
-                                               "reachable, and its agent is too old");
+                                               "reachable, and its supervisor does not answer");
     for (size_t i = 0; !exit && i < jobs->request->n_jobs; i++)
         exit = (may_have_ended ? requeue_job : change_job)(jobs, verb, jobs->request->jobs[i]);
     return exit;

@@ -160,7 +160,7 @@ static void print_job(const struct sacct *self, Wafer__JobRow *row)
             report_print_row(report, row, *step);
 }
 
-/* Without its ID or name, a step row would only repeat its job's values. Scripts for 0.4.0 also
+/* Without its ID or name, a step row would only repeat its job's values. Scripts also
  * expect one line from `sacct -n -j 7 -o State`. */
 static bool shows_steps(const struct report *report)
 {

@@ -194,8 +194,7 @@ int preflight_run(const struct command *command, Wafer__JobSpec *spec)
     const Wafer__DataPlan *plan = is_planned ? response->plan->data : NULL;
     if (plan)
         drop_shell_caches(command, spec->program, plan);
-    /* A controller of 0.2.0 has no code.files. */
-    bool approves_code = plan && plan->approvals_needed && plan->has_confined;
+    bool approves_code = plan && plan->approvals_needed;
     if (approves_code && !spec->code)
         spec->code = message_create(&wafer__code_spec__descriptor);
     if (approves_code || (spec->code && spec->code->n_files))

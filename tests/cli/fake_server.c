@@ -147,7 +147,7 @@ static void greet(struct server *server)
     hello.magic = NET_MAGIC;
     hello.major = server->major;
     hello.minor = server->minor;
-    hello.program = (char *)"waferd 0.1.0";
+    hello.program = (char *)"waferd " PREVIOUS_RELEASE;
     frame_append(&server->out, &hello.base, HELLO_LIMIT_BYTES);
     flush_out(server);
     server->greeted = true;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Every format of every kind of thing; what is left out, in which order; ids from standard input.
 . "${top_srcdir:?}/tests/cli/lib.sh"
-plan 41
+plan 39
 
 jobs() {
     cat <<'END'
@@ -71,22 +71,17 @@ ok "-o wide has every column, cut by no width"
 
 ids() { tr '\n' ' ' <"$folder/out"; }
 
-# A 0.1.0 controller leaves --label and --since to the client.
-{ echo '--- hello 1 1' && cat "$folder/list"; } >"$folder/legacy"
-run legacy ls -o name --label pilot=q1
-exits 0 && [ "$(ids)" = "1 3 " ]
-ok "--label leaves those that have it"
-run legacy ls -o name --label pilot=q1 --label team=nlp
-exits 0 && [ "$(ids)" = "1 " ]
-ok "two labels leave those that have both"
-run legacy ls -o name --since 1h
-exits 0 && [ "$(ids)" = "1 3 " ]
+run list ls -o name --label pilot=q1 --label team=nlp
+exits 0 && asked 'pilot: q1' && asked 'team: nlp'
+ok "the controller gets each --label"
+run list ls -o name --since 1h
+exits 0 && asked 'submitted_within: 1h'
 ok "--since 1h counts back from the controller's clock"
-run legacy ls -o name --since 2026-01-15T06:00:00Z
-exits 0 && [ "$(ids)" = "1 2 3 " ]
+run list ls -o name --since 2026-01-15T06:00:00Z
+exits 0 && asked '2026-01-15T06:00:00Z'
 ok "--since takes RFC 3339"
-TZ=CET-1 run legacy ls -o name --since '2026-01-15 09:30'
-exits 0 && [ "$(ids)" = "1 3 " ] && run legacy ls -o name --since 2026-01-15 && [ "$(ids)" = "1 2 3 " ]
+TZ=CET-1 run list ls -o name --since '2026-01-15 09:30'
+exits 0 && asked '2026-01-15T08:30:00Z' && TZ=UTC run list ls -o name --since 2026-01-15 && asked '2026-01-15T00:00:00Z'
 ok "--since takes a local time and a date"
 run list ls -o name --sort -progress.step
 exits 0 && [ "$(ids)" = "2 1 3 4_0 " ]
@@ -94,24 +89,21 @@ ok "--sort -KEY is downwards, and what has no value comes last"
 run list ls -o name --sort name
 exits 0 && [ "$(ids)" = "2 3 1 4_0 " ]
 ok "--sort KEY is upwards"
-run legacy ls -o json --sort -submitted_at --limit 2
-exits 0 && [ "$(jq -c '[[.items[].id], .total, .truncated]' "$folder/out")" = '[[1,3],4,true]' ] && asked "limit: 10000"
+run list ls -o json --sort -submitted_at --limit 2
+exits 0 && [ "$(jq -c '[[.items[].id], .total, .truncated]' "$folder/out")" = '[[1,3],4,true]' ] && asked "limit: 1000"
 ok "--limit cuts what is sorted, and the total says so"
 WAFER_SORT=-id run list ls -o name
 exits 0 && [ "$(ids)" = "4_0 3 2 1 " ]
 ok "WAFER_SORT is the order where no flag gives one"
 
-sed 's/total: 4/total: 20000/' "$folder/legacy" >"$folder/many"
-run many ls -o json --label pilot=q1
-exits 0 && [ "$(jq '.warnings | length' "$folder/out")" -eq 1 ] && err_has "only 4 of 20000 jobs were searched"
-ok "what could not be looked at is told"
+sed 's/total: 4/total: 20000/' "$folder/list" >"$folder/many"
 wrong=0
 for format in name plain ndjson cols=id; do
     run many ls -o $format
     exits 0 && err_has "only 4 of 20000 are shown: --limit N shows more" && run many ls -o $format -n 4 && printf '' | err_is || wrong=1
 done
 [ "$wrong" -eq 0 ]
-ok "and so is what was left out, where nobody asked for that"
+ok "a list says how many jobs it omits, unless --limit was given"
 
 wrong=0
 for option in '--label pilot' '--label =x' '--since soon' '--since 2026-13-01' '--sort no.such' '--sort -'; do

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Verbs that make, change and await jobs: what is asked of the controller, told, and exited with.
 . "${top_srcdir:?}/tests/cli/lib.sh"
-plan 61
+plan 60
 
 cat >"$folder/job.yaml" <<'END'
 apiVersion: wafer/v1
@@ -19,10 +19,6 @@ END
 run submit submit "$folder/job.yaml"
 exits 0 && echo "submitted job 7 gpt" | out_is && printf "" | err_is && grep -q 'key: "\{0,1\}[0-9a-f]\{32\}' "$FAKE_REQUESTS"
 ok "submit tells the id, and sends a key of its own"
-
-# The fake controller has the version 0.1.0.
-(cd "$folder" && run submit run -qd --export NONE true && exits 0) && echo 7 | out_is && asked 'name: ' && ! grep -q 'kind: WORKDIR' "$FAKE_REQUESTS"
-ok "a controller that does not know the list of paths gets the job without it"
 
 run submit submit -q --key mine --hold "$folder/job.yaml" && exits 0 && echo 7 | out_is &&
     asked "key: mine" && asked "hold: true"

@@ -183,7 +183,7 @@ ok "one that does not answer: 69 after --timeout"
 
 printf -- '--- show\nversion: {schema: x, client: y}\n' >"$folder/other"
 run other show 7 -v
-exits 76 && err_has "'waferd 0.1.0' at '/"
+exits 76 && grep -q "'waferd [0-9.]*' at '/" "$folder/err"
 ok "an answer to another question: 76; -v tells who answers"
 
 documents_match

@@ -31,7 +31,7 @@ run list ls -q --server 'ssh://[fe80::1]:22'
 exits 0 && echo "-T $options -p 22 -- fe80::1 wafer proxy" | cmp -s - "$folder/words"
 ok "an address with colons stands in brackets"
 WAFER_SERVER=ssh://head run list ls -v --server ssh://other -o name
-exits 0 && err_has "connected to 'waferd 0.1.0' at 'other'" && grep -q other "$folder/words"
+exits 0 && grep -q "connected to 'waferd [0-9.]*' at 'other'" "$folder/err" && grep -q other "$folder/words"
 ok "-v tells which one answers"
 
 # A big answer, and a stream that ends.

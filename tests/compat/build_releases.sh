@@ -2,7 +2,7 @@
 # build_releases.sh DIR [VERSION...] - build the two previous releases, or the named ones, from the Git history.
 #   DIR is for WAFERD_RELEASES_DIR. Each build stays in CACHE/releases/COMMIT, and DIR/VERSION is a link to it.
 # build_releases.sh --commit [VERSION] - print the commit of a release (default: the last).
-# build_releases.sh --last - print the version of the last release.
+# build_releases.sh --first|--last - print the version of the first or the last of the two.
 set -eu
 # This release must refuse the first, and work with the last.
 releases='0.12.0 60069ff9
@@ -13,6 +13,7 @@ commit_of() { echo "$releases" | sed -n "s/^$1 //p" | tail -n 1 | grep . || { ec
 dir=${1:?usage: build_releases.sh DIR [VERSION...]}
 shift
 [ "$dir" != --commit ] || { commit_of "${1:-.*}" && exit; }
+[ "$dir" != --first ] || { echo "$releases" | sed -n '1s/ .*//p' && exit; }
 [ "$dir" != --last ] || { echo "$releases" | sed -n '$s/ .*//p' && exit; }
 [ $# -gt 0 ] && versions=$* || versions=$(echo "$releases" | cut -d" " -f1)
 root=$(cd "$(dirname "$0")/../.." && pwd)

@@ -33,6 +33,7 @@ start_systems() {
         >>"$folder/wafersim.log" 2>&1 </dev/null &
     simulators=$!
 }
+stop_agent() { kill "$simulators" && wait "$simulators"; }
 
 # save_answers DIR: output that does not depend on when it is asked for, and all schemas.
 save_answers() {
@@ -90,34 +91,6 @@ enter_home() {
         export WAFER_RUN_NVIDIA_SMI=/mnt/driver/nvidia-smi
 }
 job_ids() { wafer -o json ls --all | jq -r '[.items[].id] | sort | join(" ")'; }
-
-# ---- the executables of several releases, installed in $top_builddir ----
-
-needs_releases() { # VERSION...
-    for version; do
-        [ -d "${WAFERD_RELEASES_DIR-}/$version" ] || { echo "1..0 # SKIP WAFERD_RELEASES_DIR has no release $version; ./check --release builds all" && exit; }
-    done
-}
-
-# As a package manager does: running processes keep their old executables.
-install_release() {
-    find "$1/" -maxdepth 1 -type f -name 'wafer*' -executable -exec cp --remove-destination -t "$top_builddir" {} + &&
-        ln -sfn "$1/policies" "$top_builddir/policies"
-}
-stop_agent() { kill "$simulators" && wait "$simulators"; }
-doctor_says() { wafer doctor --config "$folder/site.yaml" -o json >"$folder/out" 2>&1; out_has "$1"; }
-waits_for() { is "$1" .reason.code SystemUnavailable && run 0 explain -o json "$1" && out_has "($2)"; }
-ends_in_one_attempt() { exports_model "$1" && is "$1" .attempt 1; }
-
-client_works() { # BUILD JOB_WITH_A_LOG
-    top_builddir=$1
-    id=$(submit --hold "$folder/job.yaml") && run 0 update "$id" --set title=old && run 0 cancel "$id" && run 3 wait "$id" &&
-        run 0 ls --all && run 0 system ls && run 0 queue ls && run 0 quota show && run 0 events --limit 1000 || return
-    for id in $(wafer ls --all -o name); do
-        run 0 show "$id" && run 0 explain "$id" && run 0 report "$id" && run 0 ckpt ls "$id" || return
-    done
-    run 0 logs "$2" && out_has loss
-}
 
 # ---- the fixtures of a site whose programs run in /mnt ----
 

@@ -3,7 +3,6 @@
 #
 # Run `make check TESTS=` in BUILD first, because the tests need its helper programs. DIR receives the release's source,
 # a copy of BUILD and the logs. A script that has a log in DIR is not run again, so delete a log to repeat its script.
-# DIR must not be below /tmp or /srv, because some tests of releases up to 0.8.0 mount over those directories.
 # Each failed check is listed with its kind from previous_tests.known. A check that is not in that file gives status 1.
 # After a failed check, a script may block until run-script's time limit and leave its daemons running.
 # Its later checks then do not run. Copy the script within DIR/source, delete the failed cases, and name the copy as SCRIPT.
@@ -52,7 +51,7 @@ done | awk -F '\t' -v commit="$commit" -v scripts=$# '
     { count[$1]++ }
     $1 != "passed" { print $1 ": " $2 ": " $3 }
     END {
-        printf "%d scripts: %d checks passed, %d skipped, %d changes of wording, %d corrections, %d unexplained\n",
-            scripts, count["passed"], count["skipped"], count["wording"], count["correction"], count["UNEXPLAINED"]
+        printf "%d scripts: %d checks passed, %d skipped, %d changes of wording, %d corrections, %d breaks, %d unexplained\n",
+            scripts, count["passed"], count["skipped"], count["wording"], count["correction"], count["break"], count["UNEXPLAINED"]
         exit count["UNEXPLAINED"] > 0 || !count["passed"]
     }' "$here/previous_tests.known" -

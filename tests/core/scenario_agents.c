@@ -126,8 +126,11 @@ static void on_report(struct scenario *scenario, const char *verb)
     report.time_us = scenario->input.time_us;
     if (word(scenario, "checks", NULL))
         SET(&report, checks, value(scenario, "checks", 0) != 0);
-    if (word(scenario, "protocol", NULL)) /* an old agent */
-        report.capabilities = capabilities_of_protocol((uint32_t)value(scenario, "protocol", 0));
+    if (word(scenario, "too_old", NULL)) { /* its value is the agent's version */
+        report.capabilities = capabilities_announce(CAPABILITY_BIT(CAPABILITY_RELEASE));
+        free(report.capabilities->version);
+        report.capabilities->version = text_copy(word(scenario, "too_old", NULL));
+    }
     report.has_sent_us = word(scenario, "sent", NULL) != NULL;
     report.sent_us = (int64_t)value(scenario, "sent", 0);
     for (char *rest = names, *name; (name = strtok_r(rest, ",", &rest));) {

@@ -13,7 +13,6 @@
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
 #include "model/bind/bind.h"
-#include "model/job/capability.h"
 #include "policy/data_rules.h"
 #include "scenario_inside.h"
 #include "tap.h"
@@ -1004,7 +1003,7 @@ END_TEST
 START_TEST(a_pilot_does_not_start_without_its_snapshot)
 {
     register_pilot();
-    refuses("0s ask pilot_launch name=p index=0", "cannot store the snapshot");
+    refuses("0s ask pilot_launch name=p index=0", "lacks the snapshot");
     refuses("0s ask pilot_launch name=p index=0 snapshot={digest:+abc,+bytes:+9,+links:+[lib]}",
             "lib does not lead to a dataset");
 }
@@ -1046,9 +1045,6 @@ START_TEST(a_path_is_judged_by_where_it_leads)
     }
     run(line);
     ck_assert_ptr_null(job_placement_refusal(core, job(1), job_pool(core, job(1))));
-    const struct capability_job facts = { .spec = job(1)->spec->message,
-                                          .level = WAFER__LABEL__LEVEL__confidential };
-    ck_assert(capabilities_needed(&facts, CAPABILITY_BIT(CAPABILITY_PATH_CHECKS)));
 }
 END_TEST
 
@@ -1104,28 +1100,6 @@ START_TEST(a_job_in_its_fallback_pool_keeps_the_approval_for_its_main_pool)
     run("0s ask resume target.job=1 pool=gpu");
     ASSERT_APPROVAL(1, PENDING);
     ck_assert(job_lacks_approval(core, job(1)));
-}
-END_TEST
-
-/* An agent of release 0.9.0 would refuse the key. */
-START_TEST(an_agent_does_not_get_the_name_of_the_pilot)
-{
-    Wafer__JobSpec *spec = NULL;
-
-    register_pilot();
-    run("0s submit pilot_name=p");
-    run("0s ask approval_decide id=1 kind=grant uid=10");
-    allow_records();
-    attempt_send_start(core, job(1), NULL);
-    for (size_t i = 0; !spec && i < scenario->effects.count; i++) {
-        const struct effect *effect = &scenario->effects.items[i];
-        const Wafer__StartJob *start =
-            effect->type == EFFECT_AGENT ? effect->to_agent->start : NULL;
-        spec = start ? wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data) : NULL;
-    }
-    effects_clear(&scenario->effects);
-    ck_assert(spec && !spec->pilot_name);
-    wafer__job_spec__free_unpacked(spec, NULL);
 }
 END_TEST
 
@@ -1189,7 +1163,6 @@ int main(void)
                         ELEMENTS(selections));
     tcase_add_test(tcase, a_job_that_moves_into_a_selected_pool_meets_its_rule);
     tcase_add_test(tcase, a_job_in_its_fallback_pool_keeps_the_approval_for_its_main_pool);
-    tcase_add_test(tcase, an_agent_does_not_get_the_name_of_the_pilot);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -91,14 +91,13 @@ START_TEST(a_save_has_the_step_of_its_own_report)
 }
 END_TEST
 
-START_TEST(each_adapter_of_a_framework_file_has_a_capability)
+START_TEST(each_adapter_of_a_framework_file_has_its_name)
 {
     const ProtobufCEnumValue *value = &wafer__framework__adapter__descriptor.values[_i];
     Wafer__Framework rules = { .has_adapter = true, .adapter = value->value };
     Wafer__Program program = { .framework_rules = &rules };
 
     ck_assert_pstr_eq(framework_adapter(&program), value->name);
-    ck_assert_uint_ge(framework_adapter_capability(&program), CAPABILITY_BIT(CAPABILITY_ADAPTERS));
 }
 END_TEST
 
@@ -110,7 +109,7 @@ int main(void)
     tcase_add_loop_test(tcase, finished_and_failed_trainings_are_told_apart, 0,
                         ELEMENTS(histories));
     tcase_add_loop_test(tcase, a_save_has_the_step_of_its_own_report, 0, ELEMENTS(saves));
-    tcase_add_loop_test(tcase, each_adapter_of_a_framework_file_has_a_capability, 0,
+    tcase_add_loop_test(tcase, each_adapter_of_a_framework_file_has_its_name, 0,
                         (int)wafer__framework__adapter__descriptor.n_values);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

@@ -79,10 +79,9 @@ START_TEST(the_released_flags_carry_each_kind_of_save)
     struct translated_end storage;
 
     end.exit = &exit;
-    exit_note_saved(&exit, (Wafer__ProgramExit__Saved)_i);
-    exit_note_saved(&exit, SAVED(NOTHING));
-    attempt_end_flag_saves(&end);
-    UNSET(&exit, saved);
+    exit.saved_guess = _i > SAVED(NOTHING);
+    end.saved_in_directory = _i >= SAVED(IN_DIRECTORY);
+    exit.saved_behind_link = _i == SAVED(BEHIND_LINK);
     ck_assert_int_eq(attempt_end_translate(&end, &storage)->exit->saved, _i);
 }
 END_TEST

@@ -141,11 +141,17 @@ static void serve_newer(int fd)
 
 static void serve_minor_apart(int fd)
 {
-    raw_send_hello(fd, NET_MAGIC, NET_MAJOR, NET_MINOR + 1, "waferd 0.2.0");
+    raw_send_hello(fd, NET_MAGIC, NET_MAJOR, NET_MINOR + 1, "waferd 99.0.0");
     read_hello(fd);
     uint64_t id = read_request_id(fd);
     if (id)
         send_response(fd, id);
+}
+
+static void serve_too_old(int fd)
+{
+    raw_send_hello(fd, NET_MAGIC, NET_MAJOR, NET_MINOR, "waferd 0.12.0");
+    read_hello(fd);
 }
 
 static void serve_http(int fd)
@@ -221,6 +227,7 @@ static const struct {
     { serve_minor_apart, 0, "" },
     { serve_newer, -EPROTONOSUPPORT,
       "waferd 0.3.0 speaks protocol 1.4 and wafer 0.1.0 speaks 1.2" },
+    { serve_too_old, -EPROTONOSUPPORT, "waferd 0.12.0 is too old for wafer " },
     { serve_http, -EMSGSIZE, "it sent the text" },
     { serve_other_protocol, -EPROTO, "not a Hello" },
     { serve_nothing, -ETIMEDOUT, "did not send Hello within 50 ms" },
@@ -239,42 +246,6 @@ START_TEST(a_handshake_succeeds_or_says_why_not)
     ck_assert_msg(strstr(diag.text, handshakes[_i].text), "%s", diag.text);
     if (r == 0)
         ck_assert_ptr_nonnull(strchr(client_peer_program(client), ' '));
-    client_free(client);
-    controller_done(&controller);
-}
-END_TEST
-
-static void serve_lax(int fd)
-{
-    raw_send_hello(fd, NET_MAGIC, NET_MAJOR, NET_MINOR_STRICT - 1, "waferd 0.1.0");
-    read_hello(fd);
-    send_response(fd, read_request_id(fd));
-}
-
-START_TEST(a_new_field_is_not_sent_to_a_controller_that_would_ignore_it)
-{
-    struct controller controller;
-    struct client *client;
-    struct diag diag;
-    Wafer__ListRequest list = WAFER__LIST_REQUEST__INIT;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__Response *response;
-
-    controller_open(&controller, serve_lax);
-    ck_assert_int_eq(connect_client(&controller, PATIENT_MS, &client, &diag), 0);
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &list;
-    request.id = 1;
-    list.has_before = true;
-    ck_assert_int_eq(client_send(client, &request, &diag), -EPROTO);
-    ck_assert_ptr_nonnull(strstr(diag.text, "waferd 0.1.0 does not support 'before'"));
-
-    request.id = 2;
-    list.has_before = false;
-    ck_assert_int_eq(client_send(client, &request, &diag), 0);
-    ck_assert_int_eq(client_receive(client, PATIENT_MS, &response, &diag), 0);
-    ck_assert_uint_eq(response->id, 2);
-    wafer__response__free_unpacked(response, NULL);
     client_free(client);
     controller_done(&controller);
 }
@@ -528,7 +499,6 @@ int main(void)
 
     tcase_set_timeout(tcase, 30);
     tcase_add_loop_test(tcase, a_handshake_succeeds_or_says_why_not, 0, ELEMENTS(handshakes));
-    tcase_add_test(tcase, a_new_field_is_not_sent_to_a_controller_that_would_ignore_it);
     tcase_add_test(tcase, a_path_where_nobody_listens_is_named_at_once);
     tcase_add_test(tcase, a_path_that_cannot_be_one_is_refused);
     tcase_add_test(tcase, a_listener_whose_queue_is_full_is_waited_for_so_long_and_no_longer);

@@ -53,9 +53,4 @@ id=$(start ./saves.sh) &&
     within 60 has_event "$id" 'could not import' &&
     ! has_event "$id" 'starts again without'
 ok 'a job with a save keeps the adapter'
-
-# Release 0.10.0 sent the request that --framework pytorch gives.
-id=$(start --hold --key k --framework pytorch ./launch.sh eval.py) &&
-    same "$(start --hold --key k ./launch.sh eval.py)" "$id"
-ok 'a key from before the upgrade still means its job'
 finish

@@ -84,20 +84,6 @@ touch long.slow quick.broken && long=$(stage long) && quick=$(stage quick) && en
     { "$top_builddir/wafer" wait --mine >waited 2>&1 & } && waiting=$! && within 60 is_watching "$waiting" && rm long.slow && wait "$waiting" && grep -q "job $quick (quick) is FAILED" waited && ! grep -q '(prep)' waited
 ok 'wait --mine names a job that failed just before it, and keeps its status'
 
-set -- --hold --key older --fallback gpu --set fallback.systems=1 && id=$(start "$@" true) && same "$(start "$@" --set fallback.keep=same_gpus true)" "$id" &&
-    run 65 run -d "$@" false && run 0 cancel "$id"
-ok 'a --key still matches if the client adds keys that release 0.7.0 did not send'
-printf '#!/bin/sh\n#SBATCH -t 5\ntrue\n' >timed.sh
-run 0 submit -q --hold --key timed timed.sh &&
-    id=$(cat "$folder/out") &&
-    run 0 submit -q --hold --key timed --env WAFER_SLURM_TIME=300 timed.sh &&
-    same "$(cat "$folder/out")" "$id" &&
-    run 0 cancel "$id"
-ok "and if it adds a native script's time, which release 0.11.0 did not send"
-program swift </dev/null && set -- --hold --key launcher && id=$(start "$@" ./swift sft) && set -- "$@" --launch per_host &&
-    same "$(start "$@" --env 'NNODES=${WAFER_HOSTS}' ./swift sft)" "$id" && run 65 run -d "$@" --env NNODES=2 ./swift sft && run 0 cancel "$id"
-ok "it also matches if the client adds a launcher's mode and variables, which release 0.8.0 did not send"
-
 program saver <<'END'
 trap 'echo saved; exit' TERM
 [ -z "$1" ] || trap '' TERM

@@ -48,13 +48,6 @@ within 120 totals '.callers[] | select(.token == null) | .rejected > 30'
 touch unblock && wait $! && grep -q 'lowers --clients' batch.out && same "$(grep -c hello results.jsonl)" 3 && grep -q hello answer
 ok 'a batch lowers its concurrency, and uses no try'
 
-old=${WAFERD_RELEASES_DIR-}/0.9.0/build/wafer
-if [ -x "$old" ]; then
-    "$old" -q serve up chat --timeout "$patience" --replicas 2 >/dev/null && has '.per_user == 1' &&
-        "$old" -q serve up chat --timeout "$patience" --replicas 1 --slots 3 >/dev/null && has '.per_user == 1 and .slots == 3'
-    ok 'an update by a client of 0.9.0 keeps the limit'
-fi
-
 up --per-user 0 && has '.per_user == null' && within 30 totals "$own | .requests == 4" && missing=$(jq .missing_requests "$folder/out") &&
     kill "$daemon" && wait "$daemon" && gets 200 && gets 200 && site_begin &&
     within 60 totals "(.complete | not) and .missing_requests == $missing + 2 and ($own | .requests == 4)" && err_has 'the totals are incomplete'

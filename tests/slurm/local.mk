@@ -34,8 +34,6 @@ tests_slurm_test_time_limit_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 tests_slurm_test_fit_LDADD = libslurm.a libio.a $(MODEL_LIBS) $(CHECK_LIBS)
 tests_slurm_test_commands_LDADD = $(CLI_LIBS) $(CHECK_LIBS)
 tests_slurm_test_sent_variables_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
-dist_check_SCRIPTS += tests/slurm/foreign_upgrade_0.9.0.sh tests/slurm/foreign_upgrade_0.10.0.sh \
-  tests/slurm/foreign_upgrade_0.11.0.sh
 dist_check_SCRIPTS += tests/slurm/foreign_chains.sh tests/slurm/foreign_signals.sh tests/slurm/foreign_signals_cgroup.sh \
   tests/slurm/foreign_signals_linuxproc.sh tests/slurm/foreign_signals_pgid.sh
 EXTRA_DIST += tests/slurm/signals.txt tests/slurm/signal_trainer.c
@@ -47,3 +45,5 @@ check_PROGRAMS += tests/slurm/test_stop
 TESTS += tests/slurm/test_stop
 tests_slurm_test_stop_LDADD = $(wafer_step_LDADD) $(CHECK_LIBS)
 dist_check_SCRIPTS += tests/slurm/foreign_outages.sh tests/slurm/foreign_two_pools.sh tests/slurm/foreign_two_pools_long.sh
+dist_check_SCRIPTS += tests/slurm/foreign_too_old.sh
+EXTRA_DIST += tests/slurm/upgrade_lib.sh

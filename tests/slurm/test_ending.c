@@ -91,7 +91,8 @@ static void add_save_at_warning(struct scenario *self)
 {
     static Wafer__ProgramExit exit = WAFER__PROGRAM_EXIT__INIT;
 
-    exit.saved_guess = self->end.after_warning = self->ending.is_expiring = true;
+    exit.saved = WAFER__PROGRAM_EXIT__SAVED__POSSIBLY;
+    self->end.after_warning = self->ending.is_expiring = true;
     self->end.exit = &exit;
     self->ending.limit =
         (struct time_limit){ .slurm_us = MINUTE_US, .whole_us = HOUR_US, .left_us = HOUR_US };

@@ -28,18 +28,4 @@ end_agent b && id=$(start --set retry.max=9 --set retry.backoff.first=1s ./exclu
     end_agent a && mv "$folder/a.spool" "$folder/wiped" && local_agent a &&
     within 90 runs_attempt "$id" 2 && has_event "$id" 'lease expired' && touch again && ends 0 "$id" && [ ! -e overlap ]
 ok 'after a spool is wiped, the job restarts only when the lease has expired'
-
-# The oldest release that is at hand, of those that have a standby.
-old=$(printf '%s\n' "${WAFERD_RELEASES_DIR:-$folder/none}"/*/build | sed '\,/0\.[12]\.0/build$,d' | sort -V | head -n 1)
-if [ -x "$old/wafersim" ]; then
-    old_agent() { top_builddir=$old remote_agent x wafer; }
-    end_agent a && listen=$(address_of a),$(address_of b) controller_key=$(enroll) && old_agent && enroll x "$(key_of x)" wafer &&
-        id=$(start ./exclusive old) && within 60 runs "$id" && kill -9 "$(pid_of x)" && end_controller b TERM && old_agent &&
-        within 30 leads a && within 30 grep -q 'jobs running here: 1' "$folder/x.log" && kill -9 "$(pid_of x)" && : >"$folder/x.log" &&
-        remote_agent x wafer && within 30 grep -q 'jobs running here: 1' "$folder/x.log" && touch old && ends 0 "$id" && is "$id" .attempt 1
-    ok 'an agent of an earlier release keeps its job through a restart, a handover and its upgrade'
-else
-    true
-    ok 'an agent of an earlier release # SKIP WAFERD_RELEASES_DIR has none'
-fi
 finish

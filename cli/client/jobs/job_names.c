@@ -61,9 +61,8 @@ int job_names_warn(const struct command *command, const char *name)
     size_t others = 0;
     int exit = connection_open(command, &connection);
 
-    if (exit || connection_is_legacy(connection))
-        return exit;
-    exit = list_named(connection, name, false, active);
+    if (!exit)
+        exit = list_named(connection, name, false, active);
     if (exit || !active->n_items)
         return exit;
     target.name = (char *)name;
@@ -115,8 +114,7 @@ int job_names_warn_of_earlier(const struct command *command, struct connection *
     owned(buffer_done) struct buffer ids = BUFFER_EMPTY;
     uint64_t previous = 0;
     size_t count = 0;
-    int exit =
-        connection_is_legacy(connection) ? 0 : list_named(connection, meant->name, true, all);
+    int exit = list_named(connection, meant->name, true, all);
     struct map covered = covered_ids(all, fetched);
 
     for (size_t i = 0; i < all->n_items; i++) {

@@ -82,11 +82,9 @@ int sweep_read(struct connection *connection, const Wafer__Target *target, const
 {
     owned(job_items_free) Wafer__JobList *jobs = job_items_new();
     struct run_key key = { .array = 0 };
-
-    if (connection_is_legacy(connection))
-        return 0;
     int exit =
         target->name && run_may_repeat_task(job) ? run_history_key(connection, job, &key) : 0;
+
     if (exit || !(key.array || target_is_array(target, job)))
         return exit;
     *ret = (struct sweep){ .id = job->array_id, .tasks = job_items_new() };
@@ -107,7 +105,7 @@ int sweep_read_unresumed(struct connection *connection, const Wafer__Job *job, s
     owned(job_items_free) Wafer__JobList *jobs = job_items_new();
     owned(runs_done) struct runs runs = { .count = 0 };
 
-    if (!job->has_array_id || connection_is_legacy(connection))
+    if (!job->has_array_id)
         return 0;
     int exit = list_range(connection, job->array_id, INT64_MAX, NULL, jobs);
     if (exit)

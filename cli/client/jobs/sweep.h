@@ -23,7 +23,7 @@ struct sweep {
 int sweep_read(struct connection *connection, const Wafer__Target *target, const Wafer__Job *job,
                struct sweep *ret);
 /* The tasks of the job's array that ended without success, and that no later job has resumed or
- * repeated. The list may be empty. It is NULL if the controller is too old to tell. */
+ * repeated. The list may be empty. It is NULL if the job is not in an array. */
 int sweep_read_unresumed(struct connection *connection, const Wafer__Job *job, struct sweep *ret);
 /* For sweep_print(): each distinct warning of the first tasks. */
 void sweep_read_warnings(struct connection *connection, struct sweep *sweep);

@@ -85,23 +85,6 @@ static int read_newest(struct warnings *self, const Wafer__Job *job, uint32_t wa
     return exit;
 }
 
-void warnings_read(struct warnings *self, const Wafer__Job *job, struct strings *ret)
-{
-    owned(strings_done) struct strings texts = { .count = 0 };
-
-    for (size_t i = 0; i < job->n_warnings; i++)
-        strings_add(ret, text_copy(job->warnings[i]));
-    if (job->warning_count && !job->n_warnings) /* 0.11.0 and earlier send no texts */
-        read_newest(self, job, job->warning_count, &texts);
-    for (size_t i = texts.count; i-- > 0;) {
-        size_t at = 0;
-        while (at < ret->count && strcmp(ret->items[at], texts.items[i]) != 0)
-            at++;
-        if (at == ret->count)
-            strings_add(ret, text_copy(texts.items[i]));
-    }
-}
-
 /* `wafer run` prints each pending reason itself. */
 static bool is_held_for_person(const struct warnings *self, const Wafer__Job *job)
 {
@@ -128,7 +111,7 @@ void warnings_print(struct warnings *self, const Wafer__Job *job)
         map_put(&self->counts, job->id, (void *)(uintptr_t)job->warning_count);
     for (size_t i = texts.count; i-- > 0;)
         print_once(self, named, texts.items[i]);
-    if (doubt) /* an attempt's warnings are limited, and 0.7.0 did not count them */
+    if (doubt) /* an attempt's warnings are limited, and an older record has no count */
         print_once(self, named, doubt);
     if (is_held_for_person(self, job) && !job->reason->path &&
         !command_has(self->command, FLAG_FAIL_ON_HOLD)) /* watch_jobs() reports those */

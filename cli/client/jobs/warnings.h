@@ -24,8 +24,6 @@ static inline void warnings_donep(struct warnings *self)
     warnings_done(self);
 }
 
-/* Add each distinct warning of all the job's attempts to `ret`, oldest first. */
-void warnings_read(struct warnings *self, const Wafer__Job *job, struct strings *ret);
 /* Whether warnings_print() may print something for this view. */
 bool warnings_are_due(const struct warnings *self, const Wafer__Job *job);
 /* Print the job's new warnings. This asks the controller only if the view counts new ones. */

@@ -39,9 +39,8 @@ int watch_settle(struct connection *connection, Wafer__Target *target);
 int watch_outcome(const struct command *command, struct connection **connection,
                   Wafer__Target *target);
 
-/* Whether the wait for this job fails because it is held for a missing or changed file. Under
- * release 0.7.0 that job failed, and scripts rely on the end of the wait. With --fail-on-hold,
- * every hold that Waferd has set counts. */
+/* Whether the wait for this job fails because it is held for a missing or changed file. With
+ * --fail-on-hold, every hold that Waferd has set counts. */
 bool watch_ends_at_hold(const struct command *command, const Wafer__Job *job);
 
 /* What --timeout means for a wait that starts now. */

@@ -172,7 +172,7 @@ static bool has_state(const Wafer__Dataset *dataset, uint64_t job)
     return false;
 }
 
-/* The jobs that have started without recording a state, as on an older agent. Lists that the
+/* The jobs that have started without recording a state; an older record has none. Lists that the
  * controller has cut cannot tell that. */
 static void print_unrecorded(const struct command *command, const Wafer__Dataset *dataset)
 {

@@ -53,19 +53,13 @@ static void print_lines(const struct command *command, const char *what, char *c
 
 static int ask_to_reload(const struct command *command, bool ask_first, Wafer__Response **ret)
 {
-    owned(connection_close) struct connection *connection = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__ReloadRequest body = WAFER__RELOAD_REQUEST__INIT;
-    int exit = connection_open(command, &connection);
 
     request.body_case = WAFER__REQUEST__BODY_RELOAD;
     request.reload = &body;
-    /* An earlier controller would reject the field. */
-    body.has_ask_first = body.ask_first =
-        !exit && ask_first && connection_is_at_least(connection, "0.5.0");
-    return exit
-               ? exit
-               : connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);
+    body.has_ask_first = body.ask_first = ask_first;
+    return connection_ask(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);
 }
 
 /* On a terminal, ask before a reload that deletes stored data. */

@@ -91,28 +91,19 @@ int run_policy_test(const struct command *command)
 static int fetch_set(const struct command *command, const Wafer__PolicySet *draft,
                      Wafer__PolicySet **ret)
 {
-    owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__PolicyShowRequest body = WAFER__POLICY_SHOW_REQUEST__INIT;
-    const bit_set bodies = BODY_BIT(WAFER__RESPONSE__BODY_POLICY);
-    int exit = connection_open(command, &connection);
 
     request.body_case = WAFER__REQUEST__BODY_POLICY_SHOW;
     request.policy_show = &body;
-    body.retention = !exit && connection_is_at_least(connection, "0.5.0") ? draft->retention : NULL;
+    body.retention = draft->retention;
     body.roles = draft->roles;
-    if (!exit)
-        exit = connection_call_expecting(&connection, &request, bodies, "E_REQUEST", &response);
-    if (!exit && response->body_case == WAFER__RESPONSE__BODY_ERROR) { /* 0.11.0 or earlier */
-        response_free(TAKE(response));
-        body.roles = NULL;
-        exit = connection_call(connection, &request, bodies, &response);
-    }
+    int exit = connection_ask(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_POLICY), &response);
     if (exit)
         return exit;
     *ret = TAKE(response->policy);
-    if ((*ret)->all_roles) {
+    if ((*ret)->all_roles) { /* from a controller of the previous release */
         wafer__roles__free_unpacked((*ret)->roles, NULL);
         (*ret)->roles = TAKE((*ret)->all_roles);
     }

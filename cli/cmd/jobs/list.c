@@ -120,9 +120,7 @@ static int print_jobs(const struct command *command, const struct job_filter *fi
 
     for (size_t i = 0; i < jobs->n_items; i++)
         user_fill(jobs->items[i]);
-    if (connection_is_legacy(connection))
-        job_filter_apply(command, filter, jobs);
-    else if (has_limit)
+    if (has_limit)
         exit = list_pages_complete(connection, request, filter, filter->limit, jobs);
     if (!exit)
         exit = list_order_check(command, &filter->order, jobs);
@@ -182,11 +180,10 @@ static int list_once(const struct command *command, const struct job_filter *fil
 
     Wafer__ListRequest *list = request->list;
     bool is_names = command->format == FORMAT_NAME && !list->ended;
-    bool is_legacy = connection_is_legacy(connection);
-    bool needs_views = is_legacy ? job_filter_is_given(filter) : filter->order.is_given || filter->name;
+    bool needs_views = filter->order.is_given || filter->name;
 
     list->has_brief = list->brief = (command->format == FORMAT_TABLE || is_names) && !needs_views;
-    if (!is_legacy && job_filter_is_given(filter))
+    if (job_filter_is_given(filter))
         list->limit = filter->order.is_given        ? LIST_PAGE_JOBS
                       : filter->limit == UINT64_MAX ? NAMES_MAX
                                                     : (uint32_t)filter->limit;
@@ -251,7 +248,7 @@ static int list_jobs(const struct command *command)
         exit = connection_open(command, &connection);
     if (!exit)
         exit = find_users(command, connection, &body, NULL);
-    if (!exit && !connection_is_legacy(connection))
+    if (!exit)
         job_filter_delegate(&filter, &body);
     if (!exit)
         exit = command_has(command, FLAG_WATCH)
@@ -277,31 +274,6 @@ bool list_has_filter(const struct command *command)
 /* The jobs that a filter selects, unless it names their states. */
 enum scope { ACTIVE, OR_LOST_ACCESS, ENDED_IF_NAMED, ACTIVE_AND_ENDED, ONLY_ENDED };
 
-/* Add the jobs that are held for lost access to the request, if the controller can select them.
- * Before release 0.12.0, such a hold never ended by itself. */
-static int add_lost_access(const struct command *command, struct connection **connection,
-                           Wafer__ListRequest *body)
-{
-    owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ListRequest probe = WAFER__LIST_REQUEST__INIT;
-
-    if (!connection_is_at_least(*connection, "0.12.0"))
-        return 0;
-    SET(&probe, limit, 0);
-    SET(&probe, or_lost_access, true);
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &probe;
-    int exit = connection_call_expecting(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS),
-                                         "E_REQUEST", &response);
-    if (!exit && response->body_case == WAFER__RESPONSE__BODY_ERROR)
-        message_note(command, "warning: this controller is too old to select the jobs that are held "
-                              "for lost access; hold those by their IDs");
-    else if (!exit)
-        SET(body, or_lost_access, true);
-    return exit;
-}
-
 /* `ret` also has the jobs of earlier accounts with a name in --user; see find_users(). */
 static int select_jobs(const struct command *command, enum scope scope, Wafer__JobList *ret,
                        struct uid_list *current)
@@ -315,6 +287,8 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
     if (scope >= ACTIVE_AND_ENDED ||
         (scope == ENDED_IF_NAMED && (filter.name || filter.label_count || filter.since.is_given)))
         SET(&body, ended, true);
+    if (scope == OR_LOST_ACCESS)
+        SET(&body, or_lost_access, true);
     if (!filter.name)
         filter.name = "*"; /* so that every page is read */
     request.body_case = WAFER__REQUEST__BODY_LIST;
@@ -324,8 +298,6 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
         exit = connection_open(command, &connection);
     if (!exit)
         exit = find_users(command, connection, &body, current);
-    if (!exit && scope == OR_LOST_ACCESS)
-        exit = add_lost_access(command, &connection, &body);
     if (!exit)
         exit = list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
     free(body.uids);

@@ -168,7 +168,6 @@ static int read_sweep(const struct command *command, struct connection *connecti
 static int print_pages(const struct shown *shown)
 {
     owned(comparison_done) struct comparison comparison = { .command = shown->command };
-    owned(warnings_done) struct warnings warnings = { .command = shown->command };
     int exit = 0;
 
     for (size_t i = 0, printed = 0; i < shown->count; i++) {
@@ -177,12 +176,12 @@ static int print_pages(const struct shown *shown)
         if (printed++)
             putchar('\n');
         comparison_check_job(&comparison, shown->responses[i]->show->job);
-        owned(strings_done) struct strings texts = { .count = 0 };
-        if (!shown->sweeps[i].tasks) {
-            warnings_read(&warnings, shown->responses[i]->show->job, &texts);
-            job_page_print(shown->command, shown->responses[i]->show, shown->gpus[i], &texts);
-        } else if (!exit)
-            exit = sweep_print(shown->command, &shown->sweeps[i], shown->responses[i]->show->spec);
+        const Wafer__ShowResponse *show = shown->responses[i]->show;
+        const struct strings warnings = { show->job->warnings, show->job->n_warnings };
+        if (!shown->sweeps[i].tasks)
+            job_page_print(shown->command, show, shown->gpus[i], &warnings);
+        else if (!exit)
+            exit = sweep_print(shown->command, &shown->sweeps[i], show->spec);
     }
     return exit;
 }

@@ -237,8 +237,7 @@ int run_ckpt_prune(const struct command *command)
         return exit;
     body.has_dry_run = body.dry_run = command_has(command, FLAG_DRY_RUN);
     body.has_all = body.all = command_has(command, FLAG_PRUNE_ALL);
-    body.has_keep_bases = body.keep_bases =
-        !command->target_count && !connection_is_legacy(connection);
+    body.has_keep_bases = body.keep_bases = !command->target_count;
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_PRUNE;
     request.checkpoint_prune = &body;
     for (size_t i = 0; i < targets.count && !connection_is_broken(connection); i++) {

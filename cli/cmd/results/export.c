@@ -43,7 +43,6 @@ struct export
     bool is_in_place;
     bool is_remote; /* it is in place on a cluster, and comes through ssh */
     struct in_place found;         /* its files, if it is in place */
-    bool with_metadata;            /* the controller then checks the digests */
     struct extraction *extraction; /* of a program's files; NULL: shards are copied as they are */
 };
 
@@ -64,7 +63,7 @@ static int ask(struct export *export, const uint32_t *shard, uint64_t offset)
     body.has_shard = body.has_offset = shard != NULL;
     body.shard = shard ? *shard : 0;
     body.offset = offset;
-    body.has_metadata = body.metadata = export->with_metadata;
+    body.has_metadata = body.metadata = true; /* for the previous release */
     body.has_in_place = body.in_place = export->is_in_place;
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_READ;
     request.checkpoint_read = &body;
@@ -146,7 +145,7 @@ static int copy_shard(struct export *export, uint32_t shard, const char *path, i
     if (exit)
         return exit;
     digest_end(&stream, &digest);
-    if (export->with_metadata && state->digest.len == 0)
+    if (state->digest.len == 0) /* the controller has checked each piece */
         return 0;
     if (state->digest.len == DIGEST_BYTES &&
         memcmp(state->digest.data, digest.bytes, DIGEST_BYTES) == 0)
@@ -335,15 +334,12 @@ static int show(struct export *export, Wafer__Response **ret)
                            ret);
 }
 
-/* An older controller would reject the request for links and times. */
 static int choose_form(struct export *export)
 {
     owned(response_free) Wafer__Response *response = NULL;
     int exit = show(export, &response);
 
     export->is_in_place = !exit && response->checkpoints->n_in_place == 1;
-    export->with_metadata = !exit && response->checkpoints->n_items == 1 &&
-                            response->checkpoints->items[0]->has_stored_bytes;
     return exit;
 }
 

@@ -238,12 +238,8 @@ static void tell_if_uncounted(const struct command *command, const Wafer__Pilot 
     }
 }
 
-/* Requests may cost money, so ask first whether their result could be stored. A controller of
- * release 0.5.0 or earlier does not know this question. *ret_is_old is then set, and the check uses
- * only what the pilot itself shows. */
-static int check_storable(const struct command *command, struct connection *connection,
-                          const Wafer__Pilot *pilot, Wafer__PilotBenchRequest body,
-                          bool *ret_is_old)
+/* Requests may cost money, so ask first whether their result could be stored. */
+static int check_storable(struct connection *connection, Wafer__PilotBenchRequest body)
 {
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -254,22 +250,11 @@ static int check_storable(const struct command *command, struct connection *conn
     body.round = &empty;
     SET(&body, check_only, true);
     int exit = connection_send(connection, &request);
-    if (exit || (exit = connection_answer(connection, &response)) ||
-        response->body_case != WAFER__RESPONSE__BODY_ERROR)
-        return exit;
-    if (strcmp(response->error->code, "E_REQUEST") != 0)
-        return message_refused(command, response->error);
-    if (pilot->state != WAFER__PILOT__STATE__OPEN)
-        return message_fail(command, EXIT_NOTHING_MATCHED, "pilot %s has ended", pilot->name);
-    if (body.has_arm && pilot_benchmark_counts(pilot, body.arm))
-        return message_fail(command, EXIT_NOTHING_MATCHED,
-                            "the pilot already has a benchmark of this arm");
-    *ret_is_old = true;
-    return 0;
+    return exit ? exit : connection_receive(connection, &response);
 }
 
 static int store_round(const struct command *command, Wafer__PilotBenchRequest body,
-                       const Wafer__ServeBench *bench, bool is_old_controller)
+                       const Wafer__ServeBench *bench)
 {
     owned(response_free) Wafer__Response *stored = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -280,19 +265,9 @@ static int store_round(const struct command *command, Wafer__PilotBenchRequest b
             command, EXIT_WOULD_FAIL,
             "the benchmark hit the service's per-user limit, so the pilot records nothing" HINT
             "raise the limit, and repeat it");
-    if (round.rate_limited && is_old_controller) /* it would reject the arm for good */
-        return message_fail(
-            command, EXIT_WOULD_FAIL,
-            "the benchmark hit the server's credit or rate limit, so the pilot records "
-            "nothing" HINT "raise the limit, and repeat it");
     if (round.failed == round.requests && !round.rate_limited) /* such as with a wrong key */
         return message_fail(command, EXIT_WOULD_FAIL,
                             "no request succeeded, so the pilot records nothing");
-    UNSET(&round, estimated); /* a controller of 0.6.0 would refuse the field */
-    if (is_old_controller) {
-        round.n_failures = 0;
-        round.has_tokens_hidden = false;
-    }
     request.body_case = WAFER__REQUEST__BODY_PILOT_BENCH;
     request.pilot_bench = &body;
     body.round = &round;
@@ -311,7 +286,6 @@ static int measure_for_pilot(const struct command *command, struct load_shape *s
     owned(free) char *source = source_name(command->targets[0]);
     Wafer__PilotBenchRequest body = WAFER__PILOT_BENCH_REQUEST__INIT;
     struct command fixed = *command;
-    bool is_old_controller = false;
 
     for (enum flag_id flag = FLAG_RATE; flag <= FLAG_NO_STREAM; flag++)
         if (command_has(command, flag))
@@ -334,7 +308,7 @@ static int measure_for_pilot(const struct command *command, struct load_shape *s
                             "the pilot has no latency limits" HINT "set serving in its file");
     body.name = pilot->name;
     body.service = source;
-    exit = check_storable(command, connection, pilot, body, &is_old_controller);
+    exit = check_storable(connection, body);
     if (exit)
         return exit;
     owned(free) char *rate = text_format("%f", (double)limits->rate->micro / 1e6);
@@ -350,7 +324,7 @@ static int measure_for_pilot(const struct command *command, struct load_shape *s
     exit = measure(&fixed, shape, ret);
     if (exit || !*ret)
         return exit;
-    return store_round(command, body, (Wafer__ServeBench *)*ret, is_old_controller);
+    return store_round(command, body, (Wafer__ServeBench *)*ret);
 }
 
 int run_serve_bench(const struct command *command)

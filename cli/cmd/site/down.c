@@ -343,13 +343,14 @@ static int stop_all(const struct command *command, const struct personal *person
 {
     struct scope scope = { site, .keeps_slurm_jobs = command_has(command, FLAG_KEEP_SLURM_JOBS) };
     int64_t unfinished = -1;
-    int exit = 0;
+    const char *obstacle = controller_obstacle(site);
+    int exit = obstacle ? 0 : drain(command, &scope, &unfinished);
 
-    if (controller_responds(site))
-        exit = drain(command, &scope, &unfinished);
-    else
-        message_note(command, "warning: the controller does not respond, so its jobs cannot be "
-                              "stopped; running programs continue");
+    if (obstacle)
+        message_note(command,
+                     "warning: the controller %s, so its jobs cannot be stopped; running programs "
+                     "continue",
+                     obstacle);
     if (exit && is_out_of_space(command)) {
         message_note(command, "warning: the controller's disk is full, so its jobs cannot be "
                               "stopped; running programs continue");

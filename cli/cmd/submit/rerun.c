@@ -37,11 +37,11 @@ struct rerun {
     const struct map *omitted; /* by ID: the failed runs that a pattern leaves out */
 };
 
-/* A request with --key must be the same each time, also after an upgrade. It therefore has no
- * dependency on a rerun, and no label that release 0.8.0 did not send. */
+/* A request with --key must be the same each time. It therefore has no dependency on a rerun, and
+ * no label for one. */
 static bool follows_reruns(const struct rerun *self)
 {
-    return !command_has(self->command, FLAG_KEY) && !connection_is_legacy(self->connection);
+    return !command_has(self->command, FLAG_KEY);
 }
 
 /* Remove what belonged to the earlier submission. */
@@ -228,13 +228,13 @@ static int read_target(struct rerun *self, Wafer__Target *target, struct repeate
         exit = read_task(self, ret);
         note_failure(self, ret->response->show->job);
     }
-    if (exit || connection_is_legacy(self->connection))
+    if (exit)
         return exit;
     return prerequisites_read(&self->pipeline, ret->response->show, kept_prerequisites(self),
                               ret_prerequisites);
 }
 
-/* As in release 0.8.0, the targets before one that cannot be read are still repeated. */
+/* The targets before one that cannot be read are still repeated. */
 static int rerun_targets(const struct command *command, const struct targets *targets,
                          const Wafer__JobList *omitted)
 {

@@ -154,26 +154,15 @@ static int follow_prerequisites(struct pipeline *pipeline, const struct prerequi
     return exit;
 }
 
-/* A controller of 0.11.0 or earlier refuses the prerequisites, so the request is sent again without
- * them. With `may_be_ended`, the refusal of an ended array is returned and not printed. */
-static int call_resume(const struct command *command, struct connection **connection,
-                       Wafer__ResumeRequest *body, bool may_be_ended, Wafer__Response **ret)
+/* With `may_be_ended`, the refusal of an ended array is returned and not printed. */
+static int call_resume(struct connection **connection, Wafer__ResumeRequest *body, bool may_be_ended,
+                       Wafer__Response **ret)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
     bit_set bodies = body->plan ? BIT(WAFER__RESPONSE__BODY_PLAN) : RESPONSE_HAS_JOBS;
 
     request.body_case = WAFER__REQUEST__BODY_RESUME;
     request.resume = body;
-    if (body->n_after || body->has_init_from) {
-        int exit = connection_call_expecting(connection, &request, bodies, "E_REQUEST", ret);
-        if (exit || (*ret)->body_case != WAFER__RESPONSE__BODY_ERROR)
-            return exit;
-        response_free(TAKE(*ret));
-        body->n_after = 0;
-        body->has_init_from = false;
-        message_note(command, "warning: the controller is too old to let a resumed job follow its "
-                              "dependencies and base model; upgrade it, or use 'wafer rerun'");
-    }
     return connection_call_expecting(connection, &request, bodies, may_be_ended ? "E_ENDED" : NULL, ret);
 }
 
@@ -204,7 +193,7 @@ static int send_resume(struct pipeline *pipeline, const Wafer__Response *shown,
     if (!exit)
         exit = follow_prerequisites(pipeline, prerequisites, waits, &sent);
     if (!exit)
-        exit = call_resume(command, connection, &sent, ret_refusal, &response);
+        exit = call_resume(connection, &sent, ret_refusal, &response);
     wafer__job_spec__free_unpacked(waits, NULL);
     if (exit)
         return exit;
@@ -232,8 +221,7 @@ static int read_prerequisites(struct pipeline *pipeline, Wafer__Target *target,
     bool is_whole_array = shown && shown->job->has_array_id && !target->has_index &&
                           (!target->has_job || target->job == shown->job->array_id);
 
-    if (exit || !shown || is_whole_array || !job_state_is_terminal(shown->job->state) ||
-        connection_is_legacy(*pipeline->connection))
+    if (exit || !shown || is_whole_array || !job_state_is_terminal(shown->job->state))
         return exit;
     return prerequisites_read(pipeline, shown, PREREQUISITES_AFTER | PREREQUISITES_BASE_MODEL, ret);
 }

@@ -264,7 +264,7 @@ static int send_spec(const struct command *command, Wafer__JobSpec *spec, const 
         exit = snapshot_pack(command, spec, &code);
     if (!exit)
         exit = connection_open(command, connection);
-    bool knows_paths = !exit && spec->program && !command->ssh_host && !connection_is_legacy(*connection);
+    bool knows_paths = !exit && spec->program && !command->ssh_host;
     Wafer__NeededPaths *paths = body.paths = knows_paths ? needed_paths_find(spec) : NULL;
     if (!exit)
         exit = call_submit(command, connection, &request, expected, response);
@@ -272,7 +272,7 @@ static int send_spec(const struct command *command, Wafer__JobSpec *spec, const 
     if (!exit && (*response)->body_case == WAFER__RESPONSE__BODY_ERROR)
         return 0;
     if (!exit)
-        batch_spec_note_mail(command, spec, (*response)->mail_note);
+        batch_spec_note_mail(command, (*response)->mail_note);
     if (!exit && has_snapshot)
         exit = snapshot_send(command, connection, &code, SUBMISSION_ENDED, response);
     if (!exit && has_sync)

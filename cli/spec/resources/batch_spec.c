@@ -6,7 +6,6 @@
 
 #include "base/hint.h"
 #include "batch/batch_script.h"
-#include "batch/mail_types.h"
 #include "cli/client/connection.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
@@ -157,16 +156,10 @@ int batch_spec_judge_options(const struct command *command, struct import_notes 
     return 0;
 }
 
-/* An older controller ignores --mail-type. The reply for a known key has no note either. */
-void batch_spec_note_mail(const struct command *command, const Wafer__JobSpec *spec,
-                          const char *note)
+void batch_spec_note_mail(const struct command *command, const char *note)
 {
-    const char *types = spec->program ? program_variable(spec->program, MAIL_TYPE_VARIABLE) : NULL;
     owned(free) char *lines = text_copy(note);
 
     for (char *rest = lines, *line; (line = strsep(&rest, "\n")) && *line;)
         message_note(command, "%s", line);
-    if (!lines && mail_types_parse(types, NULL) && !command_has(command, FLAG_KEY) &&
-        !batch_spec_is_native(command, spec))
-        message_note(command, "no mail is sent, because the controller is too old; upgrade it");
 }

@@ -21,7 +21,6 @@ int batch_spec_judge_options(const struct command *command, struct import_notes 
                              Wafer__JobSpec *spec);
 
 /* Print the lines of the controller's `mail_note`, which may be NULL. */
-void batch_spec_note_mail(const struct command *command, const Wafer__JobSpec *spec,
-                          const char *note);
+void batch_spec_note_mail(const struct command *command, const char *note);
 
 #endif

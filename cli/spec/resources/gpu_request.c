@@ -395,8 +395,7 @@ static void set_task_per_gpu(Wafer__JobSpec *spec, const Wafer__Queue *queue, ui
     UNSET(program, ranks_per_system);
 }
 
-/* Release 0.4.0 ignored --gres=shard and mps, so such a script still runs where it can get no GPU.
- */
+/* A script with --gres=shard or mps also runs where it can get no GPU. */
 static void drop_unavailable_part(const struct command *command, Wafer__JobSpec *spec,
                                   const Wafer__QueueList *queues)
 {

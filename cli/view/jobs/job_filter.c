@@ -1,7 +1,6 @@
 #include "cli/view/jobs/job_filter.h"
 
 #include <fnmatch.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,40 +128,4 @@ void job_filter_sort(const struct job_filter *filter, Wafer__Job **jobs, size_t 
 {
     if (filter->order.is_given && count > 1)
         qsort_r(jobs, count, sizeof(*jobs), compare, (void *)filter);
-}
-
-/* Never hide that something may be missing. */
-static void warn(const struct command *command, Wafer__JobList *list)
-{
-    if (!list->has_total || list->total <= list->n_items)
-        return;
-    char *text = text_format("only %zu of %" PRIu64
-                             " jobs were searched; narrow the search with --state or --queue",
-                             list->n_items, list->total);
-    message_note(command, "%s", text);
-    list->warnings = memory_resize(list->warnings, list->n_warnings + 1, sizeof(*list->warnings));
-    list->warnings[list->n_warnings++] = text;
-}
-
-void job_filter_apply(const struct command *command, const struct job_filter *filter,
-                      Wafer__JobList *list)
-{
-    size_t kept = 0;
-
-    if (!job_filter_is_given(filter))
-        return;
-    warn(command, list);
-    for (size_t i = 0; i < list->n_items; i++) {
-        if (job_filter_shows(filter, list->items[i], list->generated_at))
-            list->items[kept++] = list->items[i];
-        else
-            wafer__job__free_unpacked(list->items[i], NULL);
-    }
-    list->n_items = kept;
-    list->has_total = list->has_truncated = true;
-    list->total = kept;
-    job_filter_sort(filter, list->items, kept);
-    while (list->n_items > filter->limit)
-        wafer__job__free_unpacked(list->items[--list->n_items], NULL);
-    list->truncated = list->n_items < list->total;
 }

@@ -1,7 +1,6 @@
 /* job_filter — --label, --since, --sort and --limit of a list of jobs.
  *
- * The controller filters and the client sorts. A 0.1.0 controller does not know --label and
- * --since; the client then filters the first 10,000 jobs and warns if there are more. */
+ * The controller filters and the client sorts. */
 #ifndef WAFERD_CLI_JOB_FILTER_H
 #define WAFERD_CLI_JOB_FILTER_H
 
@@ -43,9 +42,5 @@ bool job_filter_selects(const struct job_filter *filter, const Wafer__Job *job,
 bool job_filter_shows(const struct job_filter *filter, const Wafer__Job *job,
                       const Wafer__Time *now);
 void job_filter_sort(const struct job_filter *filter, Wafer__Job **jobs, size_t count);
-
-/* Leave in the list what is shown, in order; its total is what there would be without the limit. */
-void job_filter_apply(const struct command *command, const struct job_filter *filter,
-                      Wafer__JobList *list);
 
 #endif

@@ -465,10 +465,8 @@ static void print_program(const struct command *command, const Wafer__ShowRespon
         page_field(command, "mount", program->mounts[i]);
     if (program->workdir)
         page_field(command, "directory", program->workdir);
-    Wafer__Outputs *derived = job->outputs ? NULL : outputs_new(show); /* for an older controller */
-    if (job->outputs || derived)
-        page_field(command, "outputs", (job->outputs ? job->outputs : derived)->text);
-    wafer__outputs__free_unpacked(derived, NULL);
+    if (job->outputs)
+        page_field(command, "outputs", job->outputs->text);
 }
 
 void job_page_print(const struct command *command, const Wafer__ShowResponse *show,

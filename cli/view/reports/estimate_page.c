@@ -144,9 +144,8 @@ static void print_run(const struct command *command, const Wafer__Estimate *esti
     page_format(command, "", "  checkpoints %s (%s each), failures %s (%.2f expected)",
                 seconds(run->checkpoints_s).text, bytes(estimate->checkpoint_bytes).text,
                 seconds(run->failures_s).text, value(run->failures));
-    if (run->useful) /* a controller of release 0.10.0 does not send it */
-        page_format(command, "", "  a checkpoint every %s, useful time %.0f%%",
-                    seconds(run->interval_s).text, 100 * value(run->useful));
+    page_format(command, "", "  a checkpoint every %s, useful time %.0f%%",
+                seconds(run->interval_s).text, 100 * value(run->useful));
     page_format(command, "run cost", "%s%s %s", estimate_mark(estimate, "cost"),
                 figure_number(value(estimate->cost)).text, estimate->currency);
     if (estimate->price_per_hour)

@@ -124,7 +124,7 @@ static void print_data_class(struct document *document, const Wafer__Pilot *pilo
 
     if (!pilot_is_classified(pilot))
         document_line(document, STYLE_NONE, "Data class: none was stated.");
-    else /* an older controller does not send the class */
+    else /* an older pilot has no data_class */
         document_line(document, STYLE_NONE, "Data class: %s.%s",
                       pilot->data_class ? pilot->data_class : "that of the job",
                       is_external

@@ -73,7 +73,7 @@ class History:
     outdated {releases}  From any rank: these releases are older than those of its save, and could not load it.
     doubted  {path}     It raised after the adapter had restored its own additions to that save.
     listed   {path, parts}  That extra save consists of these parts; see transformers_extras.py.
-    left     {result?}  It raised, or has finished. Release 0.8.0 also has a list `refused` here.
+    left     {result?}  It raised, or has finished. An older record also has a list `refused` here.
     seeds    {seed, script, command, job, seeds}  The seeds of a process and its fellow ranks.
     ended    {seed}     That process exited after its training.
     clash    {seed, run}  In that attempt, its successor died of FileExistsError before its training.

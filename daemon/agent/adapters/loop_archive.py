@@ -2,7 +2,7 @@
 
 Format 1 is a file of torch.save(). Format 2 has these parts:
 
-    HEADER   To torch.load() it is {"format": 2}, so release 0.9.0 reports a save of another release.
+    HEADER   To torch.load() it is {"format": 2}, so a reader of format 1 reports a save of another release.
     8 bytes  The offset of the index, little-endian.
     blocks   The bytes of each storage of a tensor.
     copies   The bytes of each of the script's files that the contents have as FileBytes.

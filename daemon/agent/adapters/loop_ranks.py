@@ -66,7 +66,7 @@ class Agreement:
             time.sleep(min(waited / 10, 0.01))
         return [store.get(key).decode() for key in keys]
 
-    def gather(self, topic: str, value: Any, members: list[int]) -> list[Any]:
+    def gather(self, topic: str, value: Any, members: Iterable[int]) -> list[Any]:
         return list(map(json.loads, self.exchange(topic, json.dumps(value), members)))
 
     def worst(self, topic: str, problem: str) -> str:
@@ -83,10 +83,6 @@ class Agreement:
         """Valid once all ranks have arrived for a save."""
         store, keys = self.ranks.store, {rank: f"place/{rank}" for rank in range(self.ranks.count)}
         return {rank: store.get(key) for rank, key in keys.items() if store.check([key])} if store else {0: b""}
-
-    def peers(self) -> list[int]:
-        """All ranks, except those under an agent of release 0.9.0. Those take part only in worst() and hear()."""
-        return list(self.places)
 
     def neighbours(self) -> list[int]:
         """The ranks that may share their files with this one, which is among them."""

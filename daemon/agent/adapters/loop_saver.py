@@ -84,7 +84,7 @@ class Saver:
         size = self.write(draft, is_exhausted, is_at_end, fields)
         draft.problem = agreement.worst(agreement.topic("exhausted" if is_exhausted else "save"), draft.problem)
         is_sound = not draft.problem and self.call.check_weights(self.levels[0])
-        votes = agreement.gather(f"{topic}/sound", (is_sound, size), agreement.peers())
+        votes = agreement.gather(f"{topic}/sound", (is_sound, size), range(agreement.ranks.count))
         if all(is_sound for is_sound, _ in votes) and any(size >= SMALL_BYTES for _, size in votes):
             facts.report("syncing")
             thread = threading.Thread(target=self.complete_in_background, args=(draft,), daemon=False)
@@ -201,7 +201,7 @@ class Saver:
         agreement = self.agreement
         draft.attempt(self.saves.sync, draft.path, draft.files)
         saves.discard(draft.files)
-        problem = max(agreement.gather(f"{draft.topic}/synced", draft.problem, agreement.peers()))
+        problem = max(agreement.gather(f"{draft.topic}/synced", draft.problem, range(agreement.ranks.count)))
         with self.call_lock:
             fields: dict[str, Any] = {"levels": draft.depth, "origin": ORIGIN}
             is_saved = not problem and self.call.saved(draft.path, draft.step, diverged, True, **fields)

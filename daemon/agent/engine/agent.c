@@ -13,6 +13,7 @@
 #include "base/minmax.h"
 #include "engine/chance.h"
 #include "engine/report/effects.h"
+#include "model/job/capability.h"
 #include "model/limits.h"
 
 /* Of one job: written or failed, and not yet acknowledged. Others are forgotten, and their shards
@@ -340,6 +341,13 @@ int64_t agent_next_us(const struct agent *agent)
 
 /* ---- links ---- */
 
+void agent_set_old_controller(struct agent *agent, bool is_too_old)
+{
+    agent->unsupported &= ~CAPABILITY_BIT(CAPABILITY_RELEASE);
+    if (is_too_old)
+        agent->unsupported |= CAPABILITY_BIT(CAPABILITY_RELEASE);
+}
+
 void agent_on_link(struct agent *agent, int64_t now_us, struct agent_effects *effects)
 {
     advance(agent, now_us, effects);
@@ -454,7 +462,7 @@ static int check_fields(const Wafer__JobSpec *spec, struct diag *diag)
 {
     struct message_field field;
 
-    if (!message_find_unknown(&spec->base, NULL, UINT32_MAX, &field))
+    if (!message_find_unknown(&spec->base, NULL, &field))
         return 0;
     return diag_fail(diag, -ENOTSUP, "the agent does not know field %u of %s; upgrade the agent",
                      field.number, field.type->short_name);

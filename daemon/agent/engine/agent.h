@@ -105,6 +105,8 @@ struct agent_effects {
 
 void agent_effects_clear(struct agent_effects *effects);
 
+/* Whether the next registration refuses new jobs, because the controller is too old. */
+void agent_set_old_controller(struct agent *agent, bool is_too_old);
 /* A link to the controller is up: the next effect is a registration. */
 void agent_on_link(struct agent *agent, int64_t now_us, struct agent_effects *effects);
 /* A heartbeat is due: send a report. How often is the shell's to say, by its real clock. */

@@ -27,8 +27,7 @@ int64_t lease_stamp(struct lease *lease, int64_t now_us);
 /* A Welcome came. One of no length ends at once. */
 void lease_grant(struct lease *lease, int64_t span_us);
 /* A Welcome or a Beat came, and brings back `echo_us`. Nothing that we did not say renews, and
- * nothing older than what did. NULL: the controller is of a version that brings nothing back; then
- * its word counts from now, as that version means it. */
+ * nothing older than what did. NULL: it brings nothing back, and the lease counts from now. */
 void lease_renew(struct lease *lease, const int64_t *echo_us, int64_t now_us);
 /* It was acted on its end: none runs until the next renewal. */
 void lease_end(struct lease *lease);

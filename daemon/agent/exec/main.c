@@ -373,19 +373,6 @@ static void prepare_files(struct attempt *attempt, struct owner *owner, const ch
         privacy_forbid_core_dumps();
 }
 
-/* The first order of a 0.2.0 agent is empty. A package upgrade keeps its wafer-run for it. */
-static void serve_old_agent(char **argv)
-{
-    char order[2];
-
-    if (fcntl(STDIN_FILENO, F_SETFL, 0) < 0 ||
-        recv(STDIN_FILENO, order, sizeof(order), MSG_PEEK) != 1)
-        return;
-    owned(free) char *directory = executable_directory();
-    owned(free) char *path = text_format("%s/wafer-run-0.2", directory);
-    execv(path, argv);
-}
-
 /* Returns the first order, or NULL. */
 static Wafer__RunOrder *receive_files(int ret_spool[SPOOL_FILES])
 {
@@ -453,8 +440,6 @@ int main(int argc, char **argv)
         return redirect_main(argv + 2);
     if (argc == 2 && strcmp(argv[1], CHECK_MOUNT_OPTION) == 0)
         return private_mount_check_main();
-    if (argc >= 2 && !getenv(LAUNCHER_VARIABLE))
-        serve_old_agent(argv);
     signal(SIGCHLD, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);

@@ -26,6 +26,7 @@
 #include "log/log.h"
 #include "model/limits.h"
 #include "net/connect.h"
+#include "net/hello.h"
 #include "net/link.h"
 #include "net/unpack.h"
 #include "remote/tcp.h"
@@ -519,9 +520,14 @@ static void on_message(struct host *host, const Wafer__ToAgent *message)
 static void on_ready(struct link *link, void *userdata, const Wafer__Hello *peer)
 {
     struct host *host = userdata;
+    struct diag diag;
 
     if (link != host->link || !peer)
         return;
+    bool is_too_old = hello_check_release(peer, host->config->program, &diag) < 0;
+    if (is_too_old)
+        log_warning("%s; this host takes no new job until the controller is upgraded", diag.text);
+    agent_set_old_controller(host->agent, is_too_old);
     host->registered = true;
     agent_on_link(host->agent, take_time(host), &host->effects);
     carry_out(host);

@@ -19,7 +19,7 @@ struct host;
 struct host_config { /* borrowed for the host's life */
     const char *socket, *vault;
     const struct tls_target *remote; /* replaces both; NULL: the controller is on this host */
-    const char *program;       /* "wafersim 0.1.0" */
+    const char *program;       /* "wafersim VERSION" */
     struct agent_config agent; /* boot id and times are filled in */
     int64_t linger_us;         /* end so long after the controller was seen last; 0: never */
     bool once;                 /* end when the controller refuses this agent */

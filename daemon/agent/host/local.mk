@@ -25,7 +25,6 @@ libsim_a_SOURCES = \
   daemon/agent/host/programs/state.h \
   daemon/agent/host/programs/store.c \
   daemon/agent/host/programs/tasks.c \
-  daemon/agent/host/programs/transfer.c \
   daemon/agent/host/setup/identity.c daemon/agent/host/setup/identity.h \
   daemon/agent/host/setup/kept_faults.c daemon/agent/host/setup/kept_faults.h \
   daemon/agent/host/setup/options.c daemon/agent/host/setup/options.h \

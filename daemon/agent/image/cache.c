@@ -133,7 +133,7 @@ static bool has_lost_files(const char *entry)
     char *path = text_format("%s/files", entry);
     struct stat status;
 
-    /* Release 0.7.0 did not count them. */
+    /* An older entry has no count. */
     if (stat(path, &status) < 0 || time(NULL) - status.st_mtime < RECOUNT_S)
         return false;
     if (count_files(entry) < strtoull(text_of_file("%s", path), NULL, 10))

@@ -78,7 +78,7 @@ static const Wafer__ImageHost *ask_host(void)
     const Wafer__StepReply *reply = CONTAINER_CALL(NULL, .find = NULL);
 
     if (!reply->host)
-        fail(EX_UNAVAILABLE, "%s", reply->error ?: "the job's supervisor is too old for images");
+        fail(EX_UNAVAILABLE, "%s", reply->error ?: "the job's supervisor does not answer");
     return reply->host;
 }
 

@@ -50,7 +50,7 @@ struct batch {
     int pipes[2], files[2]; /* stdout and stderr; -1: none */
 };
 
-/* An older wafer in the job's PATH would not know Slurm's commands. */
+/* A wafer in the job's PATH may be of another release. */
 static char *own_client(void)
 {
     owned(free) char *own = executable_directory();
@@ -443,15 +443,4 @@ void batch_enter(const char *directory)
     describe_for_sbatch(given->launch->start);
     set_environment(given->launch, allocation, directory);
     setenv("SLURM_OVERLAP", "1", true); /* its steps run beside those of the script */
-}
-
-int client_main(char **argv)
-{
-    const Wafer__BatchLaunch *given =
-        allocation_read_file("launch", &wafer__batch_launch__descriptor);
-    owned(free) char *client = own_client();
-
-    describe_for_sbatch(given->launch->start);
-    execv(client, argv);
-    err(EXIT_FAILURE, "cannot execute %s", client);
 }

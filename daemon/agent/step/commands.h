@@ -17,7 +17,5 @@ void batch_enter(const char *directory);
 /* Pass Slurm's signals to a native script until the child `shell` exits; see native.h. */
 int proxy_main(const char *directory, pid_t shell);
 int srun_main(int argc, char **argv);
-/* Slurm's other commands are those of wafer, which this process becomes. */
-int client_main(char **argv);
 
 #endif

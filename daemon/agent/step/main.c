@@ -55,8 +55,6 @@ int main(int argc, char **argv)
 
     if (strcmp(name, "srun") == 0)
         return srun_main(argc, argv);
-    if (keyword_in(name, "sbatch scancel scontrol")) /* links that release 0.3.0 made */
-        return client_main(argv);
     if (argc > 3 && strcmp(argv[1], "batch") == 0)
         return batch_main(argv[2], argv + 3);
     if (argc == 4 && strcmp(argv[1], "proxy") == 0)

@@ -11,7 +11,7 @@
  *     P     the end of one host's part
  *     E     the end; the path, which may be empty, is what to resume from, and the number its step
  *
- * Exports and code snapshots use it, and release 0.2.0 stored checkpoints in it, without S, L, M
+ * Exports and code snapshots use it. An older checkpoint is stored in it too, without S, L, M
  * and T. Extraction follows no link, so it cannot leave its directory.
  *
  * Errors  0, or a negative errno with the reason in `diag` */

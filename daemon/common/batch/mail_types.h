@@ -1,7 +1,6 @@
 /* mail_types — the values of Slurm's --mail-type.
  *
- * A job has --mail-type and --mail-user as variables of its program, so that an older controller or
- * agent accepts it. */
+ * A job has --mail-type and --mail-user as variables of its program. */
 #ifndef WAFERD_BATCH_MAIL_TYPES_H
 #define WAFERD_BATCH_MAIL_TYPES_H
 

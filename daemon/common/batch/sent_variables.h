@@ -11,7 +11,7 @@
 #include "base/buffer.h"
 #include "base/strings.h"
 
-/* In program.env. Without it, nothing is sent, as for the jobs of release 0.7.0. */
+/* In program.env. An older job lacks it, and sends nothing. */
 #define SENDS_SETTINGS_VARIABLE "WAFER_SENDS_SETTINGS"
 
 enum variable_fate {

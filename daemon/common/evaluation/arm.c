@@ -103,7 +103,7 @@ static Wafer__ArmResult *summarise(const struct arm *arm, const Wafer__PilotRepo
     return MESSAGE_COPY(&result);
 }
 
-/* An older controller does not say. Only a job with a `workload` has a known batch size. */
+/* An older pilot has no `runs_program`. Only a job with a `workload` has a known batch size. */
 bool pilot_runs_program(const Wafer__Pilot *pilot)
 {
     return pilot->has_runs_program ? pilot->runs_program : !pilot->setting->has_batch;

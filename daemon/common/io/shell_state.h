@@ -1,10 +1,10 @@
 /* shell_state — the umask, soft limits and TMPDIR that a job gets from the shell that submits it.
  *
- * They travel as variables, as in Slurm, so that an older controller or agent passes them over:
+ * They travel as variables, as in Slurm:
  *
  *     WAFER_UMASK=0027  WAFER_LIMITS=core=0,nofile=1024,stack=unlimited  WAFER_TMPDIR=/scratch
  *
- * Limits that the user has not asked for end with `captured=1`, which older agents ignore. */
+ * Limits that the user has not asked for end with `captured=1`. */
 #ifndef WAFERD_IO_SHELL_STATE_H
 #define WAFERD_IO_SHELL_STATE_H
 

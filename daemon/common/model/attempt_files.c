@@ -130,16 +130,6 @@ const Wafer__AttemptEnd *attempt_end_translate(const Wafer__AttemptEnd *end,
     return &storage->end;
 }
 
-void attempt_end_flag_saves(Wafer__AttemptEnd *end)
-{
-    Wafer__ProgramExit *exit = end->exit;
-
-    exit_note_saved(exit, SAVED(NOTHING));
-    exit->has_saved_guess = exit->saved_guess = exit->saved > SAVED(NOTHING);
-    exit->has_saved_behind_link = exit->saved_behind_link = exit->saved == SAVED(BEHIND_LINK);
-    end->has_saved_in_directory = end->saved_in_directory = exit->saved >= SAVED(IN_DIRECTORY);
-}
-
 void exit_note_saved(Wafer__ProgramExit *exit, Wafer__ProgramExit__Saved saved)
 {
     if (!exit->has_saved || exit->saved < saved)

@@ -1,9 +1,8 @@
 /* attempt_files — where a job's files are (ResultState), and what an attempt has saved
  * (ProgramExit.Saved).
  *
- * Release 0.7.0 and earlier said this in sentences and in three flags. Only this file reads those,
- * in old records and in the messages of older agents and controllers. It also writes them, for
- * the programs that expect them. A ResultState that is returned borrows its strings. */
+ * Older records and spools say this in sentences and in three flags. Only this file reads those.
+ * A ResultState that is returned borrows its strings. */
 #ifndef WAFERD_MODEL_ATTEMPT_FILES_H
 #define WAFERD_MODEL_ATTEMPT_FILES_H
 
@@ -44,8 +43,6 @@ struct translated_end {
  * `storage`, and borrows from `end`. */
 const Wafer__AttemptEnd *attempt_end_translate(const Wafer__AttemptEnd *end,
                                                struct translated_end *storage);
-/* Set the released flags from `saved`. The report must have an exit. */
-void attempt_end_flag_saves(Wafer__AttemptEnd *end);
 
 /* Raise `saved`, unless it is already higher. */
 void exit_note_saved(Wafer__ProgramExit *exit, Wafer__ProgramExit__Saved saved);

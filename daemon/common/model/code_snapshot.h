@@ -13,8 +13,7 @@
 
 #define WORKDIR_CHECKPOINTS "wafer-ckpt" /* WAFER_CKPT_DIR, which programs expect to be empty */
 
-/* In program.env: the first few paths that the snapshot leaves out, as text for `wafer explain`.
- * It is no field, so that an older controller accepts the job. */
+/* In program.env: the first few paths that the snapshot leaves out, as text for `wafer explain`. */
 #define OMITTED_VARIABLE "WAFER_SNAPSHOT_OMITS"
 
 /* An argument that is the absolute path of such a file leads into the snapshot, also after "=".

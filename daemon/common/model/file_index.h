@@ -22,7 +22,7 @@
 #define OWN_DIRECTORY    ".waferd" /* Waferd also adds .waferd-job and waferd-phases.json */
 #define PRIVATE_PREFIX   OWN_DIRECTORY "/private"
 
-/* Of a save. The values are stored. Release 0.3.0 also stored 2, for a guess. */
+/* Of a save. The values are stored. An older index may have 2, for a guess. */
 enum certainty {
     SAVE_NONE,
     SAVE_GUESSED,

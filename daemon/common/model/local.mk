@@ -74,6 +74,5 @@ libmodel_a_SOURCES = \
   daemon/common/model/trainer/command_line.c daemon/common/model/trainer/command_line.h \
   daemon/common/model/trainer/fallback_size.c daemon/common/model/trainer/fallback_size.h \
   daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
-  daemon/common/model/trainer/older_spec.c daemon/common/model/trainer/older_spec.h \
   daemon/common/model/trainer/restart_forecast.c daemon/common/model/trainer/restart_forecast.h \
   daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h

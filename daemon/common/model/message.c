@@ -172,8 +172,7 @@ static ProtobufCMessage *const *parts_of(const struct shape_field *field, const 
 }
 
 bool message_find_unknown(const ProtobufCMessage *message,
-                          const ProtobufCMessageDescriptor *skipped, uint32_t highest,
-                          struct message_field *ret)
+                          const ProtobufCMessageDescriptor *skipped, struct message_field *ret)
 {
     if (!message || message->descriptor == skipped)
         return false;
@@ -188,16 +187,12 @@ bool message_find_unknown(const ProtobufCMessage *message,
                 &shape->fields[first + (unsigned)__builtin_ctzll(set)];
             if (!shape_field_is_chosen(field, message))
                 continue;
-            if (field->id > highest) {
-                *ret = (struct message_field){ message->descriptor, field->id };
-                return true;
-            }
             if (field->type != PROTOBUF_C_TYPE_MESSAGE)
                 continue;
             size_t count;
             ProtobufCMessage *const *parts = parts_of(field, (const char *)message, &count);
             for (size_t i = 0; i < count; i++)
-                if (message_find_unknown(parts[i], skipped, highest, ret))
+                if (message_find_unknown(parts[i], skipped, ret))
                     return true;
         }
     return false;

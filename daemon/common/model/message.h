@@ -48,11 +48,10 @@ struct message_field {
     uint32_t number;
 };
 
-/* Find a field, at any depth, that is set and is either not in the schema or numbered above
- * `highest`. Messages of type `skipped` (may be NULL) are not searched. */
+/* Find a field, at any depth, that is not in the schema. Messages of type `skipped` (may be NULL)
+ * are not searched. */
 bool message_find_unknown(const ProtobufCMessage *message,
-                          const ProtobufCMessageDescriptor *skipped, uint32_t highest,
-                          struct message_field *ret);
+                          const ProtobufCMessageDescriptor *skipped, struct message_field *ret);
 
 /* Whether two messages of one type say the same. */
 bool message_is_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);

@@ -6,8 +6,7 @@
 
 #include "job.pb-c.h"
 
-/* In program.env: the log must have all bytes of standard output. It is not a key of the job,
- * because an older controller would reject that. */
+/* In program.env: the log must have all bytes of standard output. */
 #define EXACT_OUTPUT_VARIABLE "WAFER_EXACT_OUTPUT"
 /* Also in program.env: a file like program.env_file with the submitter's environment, which a job
  * can do without; and the names to mention if it does. */

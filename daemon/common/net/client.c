@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "io/clock.h"
 #include "model/limits.h"
-#include "model/message.h"
 #include "net/connect.h"
 #include "net/frame.h"
 #include "net/hello.h"
@@ -45,11 +44,6 @@ struct client *client_free(struct client *client)
 const char *client_peer_program(const struct client *client)
 {
     return client->peer->program;
-}
-
-uint32_t client_peer_minor(const struct client *client)
-{
-    return client->peer->minor;
 }
 
 int client_fd(const struct client *client)
@@ -181,7 +175,8 @@ static int greet(struct client *client, const char *role, int64_t deadline_ms, s
         return diag_fail(diag, r, "it sent the text \"%.*s\"", text_length(client), client->chunk);
     if (r < 0)
         return r;
-    return hello_read(bytes, length, client->program, &client->peer, diag);
+    r = hello_read(bytes, length, client->program, &client->peer, diag);
+    return r < 0 ? r : hello_check_release(client->peer, client->program, diag);
 }
 
 static int begin(int fd, const char *name, const char *program, const char *role, int timeout_ms,
@@ -221,18 +216,8 @@ int client_attach(int fd, const char *name, const char *program, const char *rol
 
 int client_queue(struct client *client, const Wafer__Request *request, struct diag *diag)
 {
-    struct message_field field;
-
-    /* Every controller rejects the unknown fields of a job spec. */
-    if (client->peer->minor < NET_MINOR_STRICT &&
-        message_find_unknown(&request->base, &wafer__job_spec__descriptor, NET_LAX_FIELD_MAX,
-                             &field)) {
-        const ProtobufCFieldDescriptor *known =
-            protobuf_c_message_descriptor_get_field(field.type, field.number);
-        return diag_fail(diag, -EPROTO, "%s does not support '%s' in %s: upgrade the controller",
-                         client->peer->program, known ? known->name : "?", field.type->short_name);
-    }
     int r = frame_append(&client->out, &request->base, LIMIT_REQUEST_BYTES);
+
     return r < 0 ? diag_fail(diag, r, "a request has %zu bytes, at most %d are allowed",
                              wafer__request__get_packed_size(request), LIMIT_REQUEST_BYTES)
                  : 0;

@@ -2,9 +2,9 @@
  *
  * A Response with id 0 answers no request: the controller refuses the connection with it.
  *
- * Errors  -ECONNREFUSED, -ENOENT nobody listens; -EACCES; -EPROTONOSUPPORT other version (diag
- *         names both); -ETIMEDOUT; -ENAMETOOLONG; -EPROTO; -EMSGSIZE a message over the limit;
- *         -EPIPE the controller went away */
+ * Errors  -ECONNREFUSED, -ENOENT nobody listens; -EACCES; -EPROTONOSUPPORT another protocol, or a
+ *         controller that is too old (diag names both); -ETIMEDOUT; -ENAMETOOLONG; -EPROTO;
+ *         -EMSGSIZE a message over the limit; -EPIPE the controller went away */
 #ifndef WAFERD_NET_CLIENT_H
 #define WAFERD_NET_CLIENT_H
 
@@ -50,6 +50,5 @@ int client_queue(struct client *client, const Wafer__Request *request, struct di
  * responses until -EAGAIN: several may have come in one read. */
 int client_receive(struct client *client, int timeout_ms, Wafer__Response **ret, struct diag *diag);
 
-uint32_t client_peer_minor(const struct client *client); /* of the protocol */
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "net/frame.h"
 #include "net/unpack.h"
 
@@ -17,7 +18,7 @@ void hello_append(struct buffer *buffer, const char *program, const char *role)
     hello.minor = NET_MINOR;
     hello.program = (char *)program;
     hello.role = (char *)role;
-    hello.has_reads_busy = hello.reads_busy = true;
+    hello.has_reads_busy = hello.reads_busy = true; /* for PREVIOUS_RELEASE */
     assert(strlen(program) <= HELLO_PROGRAM_MAX);
     int r = frame_append(buffer, &hello.base, HELLO_LIMIT_BYTES);
     assert(r == 0);
@@ -64,4 +65,25 @@ int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__
 
     *ret = TAKE(peer);
     return 0;
+}
+
+const char *hello_release(const Wafer__Hello *peer)
+{
+    static const char *const names[] = { "wafer ", "waferd ", "wafersim " };
+
+    for (size_t i = 0; i < ELEMENTS(names); i++)
+        if (strncmp(peer->program, names[i], strlen(names[i])) == 0)
+            return peer->program + strlen(names[i]);
+    return NULL;
+}
+
+int hello_check_release(const Wafer__Hello *peer, const char *program, struct diag *diag)
+{
+    const char *release = hello_release(peer);
+
+    if (!release || strverscmp(release, PREVIOUS_RELEASE) >= 0)
+        return 0;
+    return diag_fail(diag, -EPROTONOSUPPORT,
+                     "%s is too old for %s, which needs release " PREVIOUS_RELEASE " or later",
+                     peer->program, program);
 }

@@ -14,10 +14,8 @@
 #define NET_MAJOR 1
 #define NET_MINOR 2
 
-/* A controller before minor NET_MINOR_STRICT ignores request fields that it does not know. Those
- * are numbered above NET_LAX_FIELD_MAX. */
-#define NET_MINOR_STRICT  2
-#define NET_LAX_FIELD_MAX 199
+/* The oldest release whose executables work with this one; see docs/develop/compatibility.md. */
+#define PREVIOUS_RELEASE "0.13.0"
 
 #define HELLO_PROGRAM_MAX 256  /* bytes of a program's name and version */
 #define HELLO_LIMIT_BYTES 4096 /* of a Hello; a later minor may say more */
@@ -30,6 +28,11 @@ void hello_append(struct buffer *buffer, const char *program, const char *role);
  * -EPROTONOSUPPORT  another major, or more than one minor ahead; `diag` names both sides */
 int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__Hello **ret,
                struct diag *diag);
+
+/* The version in the peer's name, if that is a program of Waferd, or else NULL. */
+const char *hello_release(const Wafer__Hello *peer);
+/* -EPROTONOSUPPORT  the peer is older than PREVIOUS_RELEASE; `diag` names both sides */
+int hello_check_release(const Wafer__Hello *peer, const char *program, struct diag *diag);
 
 static inline void hello_freep(Wafer__Hello **hello)
 {

@@ -12,7 +12,7 @@
 
 struct vault_export;
 
-/* Without `with_metadata` the archive has only the records of release 0.2.0. */
+/* Without `with_metadata` the archive has no links, modes or times. */
 int vault_export_new(struct vault *vault, const Wafer__CheckpointState *checkpoint,
                      bool with_metadata, struct vault_export **ret, struct diag *diag);
 struct vault_export *vault_export_free(struct vault_export *export); /* always NULL */

@@ -108,8 +108,8 @@ int keyring_write(const char *path, const struct keyring *ring, const struct sta
     return store(target ? target : path, ring, like, false, diag);
 }
 
-/* Release 0.2.0 appended only six random characters. An operator's copy, such as vault.key.backup
- * or vault.key.Dec-25, does not mix its cases like that. */
+/* An older temporary file has only six random characters. An operator's copy, such as
+ * vault.key.backup or vault.key.Dec-25, does not mix its cases like that. */
 static bool is_temporary(const char *suffix)
 {
     return fnmatch(FILES_TEMPORARY "??????", suffix, 0) == 0 ||

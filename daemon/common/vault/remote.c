@@ -203,7 +203,6 @@ int remote_log_write(struct vault *vault, const struct vault_log_text *text, Waf
     return r;
 }
 
-/* A controller of release 0.4.0 ignores `sync`. */
 int remote_log_sync(struct vault *vault, uint64_t job, uint32_t attempt, struct diag *diag)
 {
     Wafer__VaultRequest request =

@@ -21,7 +21,7 @@ struct read_task {
     uint64_t client, request, number;
     struct vault_place place;
     struct digest digest; /* of the manifest */
-    bool has_shard, with_metadata;
+    bool has_shard;
     struct vault_export *export; /* of a checkpoint of pieces */
     uint32_t shard;
     uint64_t offset;
@@ -46,29 +46,13 @@ static int read_shard(struct read_task *work)
                             PART_BYTES, &work->part, &work->diag);
 }
 
-/* A client of release 0.2.0 insists on a digest, which takes a pass over all files. */
-static int digest_export(struct read_task *work, ProtobufCBinaryData *ret)
-{
-    struct digest_stream stream;
-    int r = 0;
-
-    digest_begin(&stream);
-    for (uint64_t at = 0; r == 0 && at < vault_export_bytes(work->export); at += PART_BYTES) {
-        r = vault_export_read(work->export, at, PART_BYTES, &work->part, &work->diag);
-        digest_add(&stream, buffer_data(&work->part), work->part.length);
-        buffer_clear(&work->part);
-    }
-    digest_end(&stream, (struct digest *)ret->data);
-    return r;
-}
-
 /* Clients see a checkpoint of pieces as an archive in one shard. */
 static int read_as_archive(struct read_task *work)
 {
     Wafer__CheckpointState *checkpoint = work->manifest->checkpoint;
     int r = work->export ? 0
-                         : vault_export_new(work->daemon->vault, checkpoint, work->with_metadata,
-                                            &work->export, &work->diag);
+                         : vault_export_new(work->daemon->vault, checkpoint, true, &work->export,
+                                            &work->diag);
 
     if (r < 0)
         return r;
@@ -80,8 +64,6 @@ static int read_as_archive(struct read_task *work)
         wafer__shard_state__free_unpacked(checkpoint->shards[--checkpoint->n_shards], NULL);
     checkpoint->shards[0]->bytes = (int64_t)vault_export_bytes(work->export);
     SET(work->manifest->resume, archive, true);
-    if (!work->with_metadata)
-        return digest_export(work, &checkpoint->shards[0]->digest);
     checkpoint->shards[0]->digest.len = 0;
     return 0;
 }
@@ -154,7 +136,6 @@ void checkpoint_read(struct daemon *daemon, const struct effect *effect)
     memcpy(work->digest.bytes, effect->manifest_digest, DIGEST_BYTES);
     work->number = checkpoint->number;
     work->export = sessions_swap_export(daemon->sessions, work->client, work->number, NULL);
-    work->with_metadata = asked->metadata;
     work->has_shard = asked->has_shard;
     work->shard = asked->shard;
     work->offset = asked->offset;

@@ -316,7 +316,7 @@ static void add_warnings(struct daemon *daemon, uint64_t client, Wafer__Job *vie
     const char *doubt = result_of_view(view).doubt;
     struct diag diag;
 
-    if (doubt) /* an attempt's warnings are limited, and 0.7.0 did not count them */
+    if (doubt) /* an attempt's warnings are limited, and an older record has no count */
         MESSAGE_APPEND(view, warnings, text_copy(doubt));
     if (!view->warning_count)
         return;

@@ -11,7 +11,6 @@ libapi_a_SOURCES = \
   daemon/controller/api/history_walk.c daemon/controller/api/history_walk.h \
   daemon/controller/api/identity.c daemon/controller/api/identity.h \
   daemon/controller/api/job_table.c daemon/controller/api/job_table.h \
-  daemon/controller/api/older_clients.c daemon/controller/api/older_clients.h \
   daemon/controller/api/owners.c daemon/controller/api/owners.h \
   daemon/controller/api/report.c daemon/controller/api/report.h \
   daemon/controller/api/results.c daemon/controller/api/results.h \

@@ -8,7 +8,6 @@
 
 #include "api/facts.h"
 #include "api/identity.h"
-#include "api/older_clients.h"
 #include "api/owners.h"
 #include "api/results.h"
 #include "api/streams.h"
@@ -23,6 +22,7 @@
 #include "model/request.h"
 #include "net/activation.h"
 #include "net/bucket.h"
+#include "net/hello.h"
 #include "net/link.h"
 #include "net/listener.h"
 #include "net/peer.h"
@@ -59,7 +59,7 @@ struct session {
     unsigned in_flight;     /* requests without their (last) answer */
     bool serial;            /* the last one may be answered at length: nothing more before that */
     bool closing;
-    struct client_gaps gaps;
+    char *too_old;               /* why each of its requests is refused; or NULL */
     bool is_identified;          /* its account is known: its requests may be read */
     uint64_t exported;           /* number of the checkpoint whose manifest it had last */
     struct vault_export *export; /* of that checkpoint, between two reads */
@@ -115,6 +115,7 @@ static void session_free(struct session *session)
     vault_export_free(session->export);
     free((gid_t *)session->subject.groups);
     free((char *)session->subject.role);
+    free(session->too_old);
     free(session);
 }
 
@@ -180,7 +181,6 @@ static struct outgoing outgoing_of(const struct session *session, const Wafer__R
     core_name_uids(daemon->core, &response->base, &names);
     if (!copy && names.n_users && core_has_former_users(daemon->core))
         copy = MESSAGE_COPY(response);
-    response_fit_client(&session->gaps, response, &copy);
     if (copy)
         core_export_uids(daemon->core, &copy->base);
     struct outgoing outgoing = { copy ? *copy : *response, copy, response->n_users };
@@ -488,15 +488,19 @@ static void on_request(struct session *session, Wafer__Request *message)
 static void turn_away(struct session *session, Wafer__Request *message, const char *code,
                       const char *why)
 {
+    uint32_t status = session->too_old ? EXIT_PROTOCOL : EX_TEMPFAIL;
+
     session->in_flight++;
-    sessions_reply_error(session->sessions, session->client, message->id, code, EX_TEMPFAIL, why);
+    sessions_reply_error(session->sessions, session->client, message->id, code, status, why);
     wafer__request__free_unpacked(message, NULL);
 }
 
 /* Takes `message`. */
 static void receive(struct session *session, Wafer__Request *message)
 {
-    if (message->body_case == WAFER__REQUEST__BODY_TASK) {
+    if (session->too_old) {
+        turn_away(session, message, "E_PROTOCOL", session->too_old);
+    } else if (message->body_case == WAFER__REQUEST__BODY_TASK) {
         task_streams_from_client(session->sessions->daemon, session->client, message->task);
         wafer__request__free_unpacked(message, NULL);
     } else if (!may_ask(session)) {
@@ -534,9 +538,11 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
 static void on_ready(struct link *link, void *userdata, const Wafer__Hello *peer)
 {
     struct session *session = userdata;
+    struct diag diag;
 
     session->subject.role = text_copy(peer->role);
-    session->gaps = client_gaps_of(peer);
+    if (hello_check_release(peer, DAEMON_PROGRAM, &diag) < 0)
+        session->too_old = text_format("%s" HINT "upgrade the client", diag.text);
 }
 
 static void on_closed(struct link *link, void *userdata, int error, const char *why)

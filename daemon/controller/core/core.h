@@ -583,8 +583,9 @@ bool core_next_withdrawn(const struct core *core, const char *pool, size_t *curs
                          struct hosted_attempt *ret);
 /* Whether the core has not yet seen the Slurm job of `parent` end. */
 bool core_awaits_parent(const struct core *core, const Wafer__AdvanceParent *parent);
-/* Why an agent that lacks these capabilities cannot run the job, or NULL. The caller frees it. */
-char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint64_t lacks);
+/* Why the agent cannot run the job, or NULL. `announced` may be NULL. The caller frees it. */
+char *core_agent_refusal(const struct core *core, uint64_t id, const char *host,
+                         const Wafer__Capabilities *announced);
 /* Why this agent may not register now, or NULL. The caller frees it. */
 char *core_registration_refusal(const struct core *core, const Wafer__Report *report);
 /* The output directory of a job with this spec and state, or NULL. The caller frees it. */

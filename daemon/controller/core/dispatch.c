@@ -196,8 +196,7 @@ static bool is_understood(struct request *request)
 {
     struct message_field field;
 
-    if (!message_find_unknown(&request->message->base, &wafer__job_spec__descriptor, UINT32_MAX,
-                              &field))
+    if (!message_find_unknown(&request->message->base, &wafer__job_spec__descriptor, &field))
         return true; /* job_spec_check() reports the unknown fields of a spec, with their path */
     refuse(request, 0, "E_REQUEST", EX_PROTOCOL, NULL,
            text_format("this controller does not support field %u of %s" HINT

@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/decimal.h"
 #include "base/memory.h"
+#include "config.h"
 #include "io/process.h"
 #include "io/system.h"
 #include "log/log.h"
@@ -149,8 +150,8 @@ static void send_signal(const struct dev *dev, int signal)
         kill(dev->pid, signal);
 }
 
-/* "PID START DEVICE INODE": the last two are of the file itself, as who runs on a copy of the
- * directory must not take the systems of the original for its own, and end them. */
+/* "PID START DEVICE INODE VERSION". The device and inode are of the file itself, so that a controller
+ * on a copy of the directory leaves the original's agent alone. An older file has no version. */
 static pid_t recorded_process(const char *pid_path)
 {
     /* Whatever has that name: opening it must not wait, as for the writer of a pipe. */
@@ -177,7 +178,7 @@ static void record_process(const struct dev *dev)
     struct stat st;
 
     if (!file || fstat(fd, &st) < 0 ||
-        fprintf(file, "%d %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (int)dev->pid,
+        fprintf(file, "%d %" PRIu64 " %" PRIu64 " %" PRIu64 " " PACKAGE_VERSION "\n", (int)dev->pid,
                 dev->start_ticks, (uint64_t)st.st_dev, (uint64_t)st.st_ino) < 0)
         log_warning("%s cannot be written: %s; a restart will not find wafersim", dev->pid_path,
                     strerror(errno));
@@ -409,6 +410,15 @@ static bool is_as_wanted(const struct dev *dev, pid_t pid)
     return count == dev->argument_count;
 }
 
+/* An agent of another release may be too old to get a job. */
+static bool is_of_this_release(const struct dev *dev)
+{
+    owned(free) char *text = text_of_file("%s", dev->pid_path);
+    char version[32];
+
+    return sscanf(text, "%*s %*s %*s %*s %31s", version) == 1 && strcmp(version, PACKAGE_VERSION) == 0;
+}
+
 /* Returns whether the process has ended within END_MS. */
 static bool end_with(const struct dev *dev, int signal)
 {
@@ -437,13 +447,13 @@ static int begin(struct dev *dev, struct diag *diag)
         return diag_fail(diag, r, "cannot set a timer: %s", strerror(-r));
     pid_t pid = recorded_process(dev->pid_path);
     if (pid > 0 && watch_process(dev, pid) >= 0) {
-        if (is_as_wanted(dev, pid)) {
+        if (is_of_this_release(dev) && is_as_wanted(dev, pid)) {
             log_notice("wafersim from an earlier run is still running (process %d)", (int)pid);
             return 0;
         }
-        log_notice(
-            "wafersim from an earlier run (process %d) has different options: terminating it",
-            (int)pid);
+        log_notice("wafersim from an earlier run (process %d) has different options or another "
+                   "version: terminating it",
+                   (int)pid);
         end_process(dev);
     }
     forget_process(dev);

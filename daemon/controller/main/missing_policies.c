@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "model/message.h"
 
-/* Release 0.6.0 stored only the names of the files. Serial 0 then stands for unknown rules. */
+/* An older record has only the names of the files. Serial 0 then stands for unknown rules. */
 #define UNKNOWN_RULES(type, name)                                                                  \
     (&(type){ PROTOBUF_C_MESSAGE_INIT(&wafer__##name##__descriptor), .apiversion = (char *)"",     \
               .kind = (char *)"" })

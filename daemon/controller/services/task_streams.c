@@ -81,8 +81,7 @@ void task_streams_open(struct daemon *daemon, const struct effect *effect, task_
     if (tell_agent(daemon, stream, asked->first)) /* the client may now send input */
         tell_client(daemon, stream, &(Wafer__TaskFrame)WAFER__TASK_FRAME__INIT);
     else
-        end(daemon, &daemon->task_streams,
-            "the job's agent is not connected, or is older than 0.3.0");
+        end(daemon, &daemon->task_streams, "the job's agent is not connected");
 }
 
 void task_streams_from_client(struct daemon *daemon, uint64_t client, Wafer__TaskFrame *frame)

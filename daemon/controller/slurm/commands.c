@@ -362,7 +362,7 @@ static void on_listed(void *userdata, int status, char *output)
         if (lines && *lines)
             batch->output = login_fault("its output ends with", lines);
         owned(free) char *gave_up = text_format("waferd-gave-up=%s.", batch->submission.name);
-        /* An installed agent, or one of release 0.8.0, says so only in its output. */
+        /* An installed agent says so only in its output. */
         batch->has_given_up = strstr(output, gave_up) ||
                               strstr(batch->output.text, "the controller has been unreachable");
         slurm_batch_on_status(batch, is_known ? &found : NULL, &fault);

@@ -207,7 +207,7 @@ static void judge_time_limit(const struct slurm_ending *ending, bool is_reached,
 
     /* The agent may have trusted a save without a step; see time_limit_trusts_save(). */
     facts.has_saved |= !is_reached && end->after_warning && ending->limit.whole_us && !end->step &&
-                       end->exit && end->exit->saved_guess;
+                       end->exit && end->exit->saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING;
     if (time_limit_judge(&ending->limit, &facts) == LIMIT_CONTINUES) {
         end->cause = WAFER__CAUSE__PREEMPTED;
         end->detail =

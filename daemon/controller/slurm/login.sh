@@ -260,7 +260,7 @@ w_claim_ids() (
     key=$2 block=$3
     cd -- "$1/.." || exit
     mkdir -p job-ids
-    # A controller of release 0.7.0 or earlier claims no block, but it leaves its relay's file.
+    # An older run directory may have no claim, but its controller has left its relay's file.
     for file in relay-*-*; do
         case $file in relay-"$key"-*) continue ;; esac
         [ ! -e "$file" ] || ln -sT earlier job-ids/0 2>/dev/null

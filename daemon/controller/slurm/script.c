@@ -58,7 +58,7 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
     buffer_format(&script, "#!/bin/%s\nexport W_LINGER=%" PRId64 "s", shell ?: "sh",
                   agents->linger_s);
     if (transport->agent_dir) {
-        shell_quote(&script, " W_AGENT_IS_COPIED=1 W_AGENT=", transport->agent_dir);
+        shell_quote(&script, " W_AGENT=", transport->agent_dir);
         shell_quote(&script, "/bin/wafersim W_PLATFORMS=", transport->agent_dir);
         buffer_append_text(&script, "/platforms");
     } else {

@@ -89,28 +89,28 @@ static const char *const steps[] = {
     " snapshot BLOB NOT NULL) STRICT;"
     /* event_by_end  finds the jobs that ended after some time */
     "CREATE INDEX event_by_end ON event (time_us) WHERE kind = 'JOB_ENDED';",
-    /* No table changes. Release 0.5.0 must refuse this journal: it would ignore the fields for
+    /* No table changes. An older release must refuse this journal: it would ignore the fields for
      * checkpoints in place and for jobs that give up their systems before their last backup. */
     "",
-    /* No table changes. Release 0.6.0 must refuse this journal: it would run a job outside its
+    /* No table changes. An older release must refuse this journal: it would run a job outside its
      * image, and forget the rules of a missing policy file. */
     "",
-    /* No table changes. Release 0.7.0 must refuse this journal: it would ignore a fallback's size
+    /* No table changes. An older release must refuse this journal: it would ignore a fallback's size
      * and the kind of a hold, and send a job back to a pool that has an outage. */
     "",
-    /* No table changes. Release 0.8.0 must refuse this journal: it would open a dataset that is
+    /* No table changes. An older release must refuse this journal: it would open a dataset that is
      * limited to projects to every project. */
     "",
-    /* No table changes. Release 0.9.0 must refuse this journal: it would lose the usage by priority,
+    /* No table changes. An older release must refuse this journal: it would lose the usage by priority,
      * and apply a stored quota rule with `only` to all jobs. */
     "",
-    /* No table changes. Release 0.10.0 must refuse this journal: it would delete the code snapshot
+    /* No table changes. An older release must refuse this journal: it would delete the code snapshot
      * of a job that is under a legal hold. */
     "",
-    /* No table changes. Release 0.11.0 must refuse this journal: it would lose track of the Slurm
+    /* No table changes. An older release must refuse this journal: it would lose track of the Slurm
      * job of a pending job, and treat a project's reservation as maintenance. */
     "",
-    /* No table changes. Release 0.12.0 must refuse this journal: it would forget the stored groups
+    /* No table changes. An older release must refuse this journal: it would forget the stored groups
      * of users, and end a hold for lost access in a project that has lost its last binding. */
     "",
 };

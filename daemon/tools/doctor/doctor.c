@@ -396,7 +396,7 @@ static bool confines_jobs(const struct doctor *doctor)
 
 static void check_agent(struct doctor *doctor, const Wafer__System *system)
 {
-    bool lets_owner_in = false;
+    bool lets_owner_in = false, gets_no_job = false;
     bool is_current = strcmp(system->agent_version, PACKAGE_VERSION) == 0;
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
@@ -404,8 +404,9 @@ static void check_agent(struct doctor *doctor, const Wafer__System *system)
         const char *name = system->missing_capabilities[i];
         if (strcmp(name, capability_name(CAPABILITY_OWNER_EXCLUSION)) == 0)
             lets_owner_in = true;
-        else if (strcmp(name, capability_name(CAPABILITY_JOB_LIMITS)) != 0 &&
-                 strcmp(name, capability_name(CAPABILITY_ADAPTERS)) != 0) /* no job needs these */
+        else if (strcmp(name, capability_name(CAPABILITY_RELEASE)) == 0)
+            gets_no_job = true;
+        else if (strcmp(name, capability_name(CAPABILITY_JOB_LIMITS)) != 0) /* no job needs it */
             buffer_format(&names, "%s%s",
                           names.length ? ", " : " and gets no jobs that need: ", name);
     }
@@ -419,9 +420,10 @@ static void check_agent(struct doctor *doctor, const Wafer__System *system)
     if (lets_owner_in && confines_jobs(doctor))
         find(doctor, "agents", WARN, "see Confinement in wafer-run(8), and the agent's log",
              "on %s, the owner of a confined job can read its files", system->host);
-    owned(free) char *missing = buffer_text(&names);
+    owned(free) char *missing =
+        gets_no_job ? text_copy(" and gets no new job from this controller") : buffer_text(&names);
     if (!is_current || *missing)
-        find(doctor, "agents", is_current ? OK : WARN,
+        find(doctor, "agents", gets_no_job ? FAIL : is_current ? OK : WARN,
              is_current ? NULL : "install " PACKAGE_VERSION " on that host and restart its agent",
              "the agent on %s is version %s%s", system->host, system->agent_version, missing);
 }
@@ -581,7 +583,7 @@ static bool runs_vllm_on_port(const Wafer__Service *service)
 }
 
 /* Name the services whose replicas cannot be replaced: those of an owner who has lost access, and
- * those that release 0.3.0 started with vLLM on a port. */
+ * those whose stored command starts vLLM on a port. */
 static void check_services(struct doctor *doctor, struct client *client)
 {
     Wafer__Response *all = list_services(client, NULL);
@@ -607,15 +609,16 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
     const char *path = doctor->place->socket;
     struct client *client;
     struct diag diag;
+    const char *restart = is_personal(doctor)
+                              ? "restart it: wafer up"
+                              : by_place(doctor, "restart it: systemctl restart waferd",
+                                         "restart it: stop it, then run 'waferd --dev DIR'");
+    int r = client_connect(path, DAEMON_PROGRAM, NULL, ANSWER_MS, &client, &diag);
 
-    if (client_connect(path, DAEMON_PROGRAM, NULL, ANSWER_MS, &client, &diag) == 0) {
+    if (r == 0) {
         const char *program = client_peer_program(client);
         bool same = strcmp(program, DAEMON_PROGRAM) == 0;
         find(doctor, "socket", OK, NULL, "%s is responding at %s", program, path);
-        const char *restart = is_personal(doctor)
-                                  ? "restart it: wafer up"
-                                  : by_place(doctor, "restart it: systemctl restart waferd",
-                                             "restart it: stop it, then run 'waferd --dev DIR'");
         find(doctor, "version", same ? OK : WARN, same ? NULL : restart,
              "%s is installed, and %s is running", DAEMON_PROGRAM, program);
         check_slurm(doctor, client);
@@ -623,6 +626,8 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
         check_owners(doctor, client);
         check_services(doctor, client);
         client_free(client);
+    } else if (r == -EPROTONOSUPPORT) {
+        find(doctor, "version", FAIL, restart, "%s", diag.text);
     } else if (state->holder > 0) {
         find(doctor, "socket", FAIL,
              by_place(doctor,

@@ -38,7 +38,7 @@ _Item = TypeVar("_Item")
 
 _CHECK_SECONDS = 5  # how often wait() looks for a job that Waferd has held
 _OUTAGE_SECONDS = 600  # how long it waits for a controller that is restarting
-# These end a wait even if the job is pending, and with a controller of 0.7.0, which lacks `after_failure`.
+# These end a wait even if the job is pending.
 _FAILURE_REASONS = ("RetryLimit", "LaunchFailed", "Diverged", "DependencyNeverSatisfied")
 _ALL_JOBS = 1_000_000
 _EXIT_OUTCOMES = range(1, 64)  # of `wafer wait`: how the job ended, or that it has not
@@ -211,13 +211,10 @@ def tasks(job: Target) -> list[Job]:
     """
     first = job if isinstance(job, Job) and job.raw.get("array_summary") else get(job)
     ids = (first.raw.get("array_summary") or {}).get("jobs")
-    if not ids and first.id != str(first.raw["array_id"]):
+    if not ids:
         return [first]
     named = {task.raw["id"]: task for task in jobs(all=True, name=first.name, user=first.raw["uid"])}
-    if ids:
-        return [named[each] for each in ids]
-    found = [task for task in named.values() if task.raw["array_id"] == first.raw["array_id"]]  # a client of 0.7.0
-    return sorted(found, key=lambda task: task.raw["array_index"])
+    return [named[each] for each in ids]
 
 
 def _is_over(job: Job) -> bool:

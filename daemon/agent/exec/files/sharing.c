@@ -56,7 +56,7 @@ void sharing_load(struct job_files *job_files)
         job_files->is_shared |= job_files->sharing->has_from_ns;
     } else if (header->sharing) {
         job_files->sharing = MESSAGE_COPY(header->sharing);
-    } else if (header->shared) { /* release 0.11.0 and earlier did not record when */
+    } else if (header->shared) { /* an older index has no `sharing` */
         SET(sharing_of(job_files), from_ns, 0);
         SET(job_files->sharing, until_ns, INT64_MAX);
         MESSAGE_APPEND(job_files->sharing, patterns, 0);

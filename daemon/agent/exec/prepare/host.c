@@ -29,12 +29,6 @@ struct step_result prepare_check(const struct attempt *attempt, struct diag *dia
                       "a job may have at most 8,192 ranks, 256 on one host, and 1,024 hosts", diag);
     if (boottime_us() >= spool_lease_us(attempt->spool[SPOOL_LEASE]))
         return refuse(WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED, diag);
-    if (!attempt->launch->pieces)
-        return refuse(WAFER__CAUSE__LAUNCH_REFUSED,
-                      "Waferd was upgraded on this host; restart its agent", diag);
-    if (!start->pieces)
-        return refuse(WAFER__CAUSE__LAUNCH_REFUSED,
-                      "the controller is older than this host's agent; upgrade it first", diag);
     return STEP_DONE;
 }
 

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <regex.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -43,8 +42,7 @@ static bool differ(const char *a, const char *b)
     return a && b && strcmp(a, b) != 0;
 }
 
-/* The fingerprint of a submission also covers its settings files, unless a client of 0.8.0 took it.
- */
+/* The fingerprint of a submission also covers its settings files. That of an older job does not. */
 static bool differs_from_submission(const Wafer__AttemptCode *code, const Wafer__Program *program,
                                     const char *fingerprint)
 {
@@ -54,21 +52,6 @@ static bool differs_from_submission(const Wafer__AttemptCode *code, const Wafer_
     owned(free) char *now = text_format(
         "%016" PRIx64, code_fingerprint(".", changes, program->command, program->n_command, true));
     return differ(now, fingerprint);
-}
-
-/* As in `sh -c 'if [ -n "$WAFER_INIT_FROM" ]; ...'`, which release 0.6.0 left to the shell. */
-static bool tests_base_model(const Wafer__Program *program)
-{
-    bool is_found = false;
-    regex_t test;
-
-    if (regcomp(&test, "(\\[|test) [^];&|]*[$](WAFER_INIT_FROM|[{]WAFER_INIT_FROM[}])",
-                REG_EXTENDED | REG_NOSUB) != 0)
-        return false;
-    for (size_t i = 1; i < program->n_command; i++)
-        is_found |= regexec(&test, program->command[i], 0, NULL, 0) == 0;
-    regfree(&test);
-    return is_found;
 }
 
 void code_record(const struct attempt *attempt, struct job_log *job_log)
@@ -84,7 +67,7 @@ void code_record(const struct attempt *attempt, struct job_log *job_log)
     if (code && before &&
         (differ(code->commit, before->commit) || differ(code->digest, before->digest)))
         since = "the previous attempt";
-    /* A client of 0.7.0 sends no fingerprint. */
+    /* An older job has no fingerprint. */
     if (code && code->commit && !before && submitted &&
         (differ(code->commit, submitted->commit) || (code->dirty && !submitted->dirty) ||
          (code->has_dirty && differs_from_submission(code, spec->program, fingerprint))))
@@ -94,11 +77,6 @@ void code_record(const struct attempt *attempt, struct job_log *job_log)
                      "the code has changed since %s; `wafer report %" PRIu64
                      "` lists the code of each attempt",
                      since, start->job);
-    if (spec->resume && spec->resume->init_from && tests_base_model(attempt->spec->program))
-        job_log_warn(job_log,
-                     "$WAFER_INIT_FROM in a command has a value in every attempt, so a test "
-                     "of it cannot tell a first start from a restart; test "
-                     "$WAFER_RESUME_FROM instead");
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 

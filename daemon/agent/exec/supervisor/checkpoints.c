@@ -122,8 +122,6 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     UNSET(state, archive);
     UNSET(state, final_step);
     SET(state, pieces, true);
-    if (framework_adapts_loops(self->attempt->spec->program))
-        SET(state, loop_saves_2, true);
     const struct advance advance = { header,
                                      &self->job_files.saves.listing,
                                      &self->progress,

@@ -214,7 +214,6 @@ bool gang_is_ready_to_restore(void *supervisor)
     return self->resumption.hosts_share_disk;
 }
 
-/* Release 0.4.0 sends no disk, and cannot take the leader's choice. */
 static void note_disk(struct supervisor *self, const Wafer__GangNote__Disk *disk)
 {
     if (!disk || disk->mark_ns != self->gang.mark.seen_ns)

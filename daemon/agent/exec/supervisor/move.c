@@ -70,7 +70,7 @@ void move_on_restored(struct supervisor *self, Wafer__ResumeState *state)
         UNSET(self->job_files.latest.header, highest_step);
 }
 
-/* Release 0.7.0 kept only the offset of a trainer that counts from zero. */
+/* An older save has only the offset of a trainer that counts from zero. */
 void move_on_resumed(struct supervisor *self, const Wafer__ResumeState *state)
 {
     const struct progress *progress = &self->progress;

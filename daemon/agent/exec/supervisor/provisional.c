@@ -133,7 +133,6 @@ static int send_provisional_end(struct supervisor *self)
     if (has_progress && !has_courier) /* the job is retried even if that save gets no record */
         exit_note_saved(&exit, WAFER__PROGRAM_EXIT__SAVED__IN_DIRECTORY);
     outcome.end.exit = &exit;
-    attempt_end_flag_saves(&outcome.end);
     provisional.end = &outcome.end;
     SET(&provisional, has_progress, has_progress);
     status.progress = &outcome.progress;

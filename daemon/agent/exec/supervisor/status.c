@@ -253,7 +253,9 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     describe_result(self, &ret->result);
     list_changed_files(self);
     end->exit = &self->exit;
-    attempt_end_flag_saves(end);
+    exit_note_saved(&self->exit, WAFER__PROGRAM_EXIT__SAVED__NOTHING);
+    /* A controller of the previous release reads this flag at Slurm's time limit. */
+    SET(&self->exit, saved_guess, self->exit.saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING);
     SET(&self->usage.use, log_bytes, self->job_log.bytes);
     self->exit.use = ret->progress.use;
     if (self->usage.excess)

@@ -118,9 +118,8 @@ static bool keep_spare(const struct hosted *attempt)
 {
     struct programs *programs = attempt->programs;
 
-    /* A supervisor of release 0.2.0 has a further file. */
-    if (!attempt->is_reusable || attempt->transfer_number || !programs->is_in_burst ||
-        programs->spare_count == SPARES_MAX || !make_empty(attempt))
+    if (!attempt->is_reusable || !programs->is_in_burst || programs->spare_count == SPARES_MAX ||
+        !make_empty(attempt))
         return false;
     owned(free) char *name = text_format("spare.%" PRIu64, ++programs->last_spare);
     if (renameat(programs->directory, attempt->name, programs->directory, name) < 0)

@@ -247,6 +247,7 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     if (getrandom(random, sizeof(random), 0) != sizeof(random))
         return diag_fail(diag, -EIO, "cannot get random bytes: %s", strerror(errno));
     launch->token = text_format("@wafer-%016" PRIx64 "%016" PRIx64, random[0], random[1]);
+    /* A supervisor of the previous release needs these two. */
     launch->has_pieces = launch->pieces = true;
     launch->has_serves_initial = launch->serves_initial = true;
     launch->has_in_slurm = launch->in_slurm = attempt->programs->config->is_temporary;
@@ -307,13 +308,6 @@ static int spawn(const struct programs_config *config, bool is_launcher)
     return pid < 0 ? pid : fd_take(&ours);
 }
 
-/* `order` may have owner_files. */
-static int send_files(int channel, Wafer__RunOrder order, const int fds[SPOOL_FILES])
-{
-    order.has_freeze = true; /* an empty order is that of release 0.2.0 */
-    return channel_send(channel, &order.base, fds, SPOOL_FILES);
-}
-
 /* ---- the launcher ---- */
 
 void launcher_stop(struct launcher *launcher)
@@ -346,8 +340,7 @@ static bool launcher_is_current(const struct launcher *launcher)
            timespec_ns(now.st_ctim) == timespec_ns(launcher->executable.st_ctim);
 }
 
-/* False: the caller starts wafer-run itself. That of an older release never says that it is ready.
- */
+/* False: the caller starts wafer-run itself, because the launcher is not ready. */
 static bool launcher_take(struct programs *programs, const Wafer__RunOrder *order,
                           const int fds[SPOOL_FILES])
 {
@@ -360,7 +353,7 @@ static bool launcher_take(struct programs *programs, const Wafer__RunOrder *orde
         launcher_start(launcher, programs->config);
     if (!launcher->is_ready)
         launcher->is_ready = recv(launcher->channel, &byte, 1, MSG_DONTWAIT) > 0;
-    if (launcher->is_ready && send_files(launcher->channel, *order, fds) < 0)
+    if (launcher->is_ready && channel_send(launcher->channel, &order->base, fds, SPOOL_FILES) < 0)
         launcher_stop(launcher);
     return launcher->is_ready;
 }
@@ -376,7 +369,7 @@ static int hand_over(const struct programs_config *config, bool is_monitor,
                            : NULL;
     owned(fd_close) int channel =
         socket_path ? channel_connect(socket_path, SOCK_NONBLOCK) : spawn(config, false);
-    int r = channel < 0 ? channel : send_files(channel, *order, fds);
+    int r = channel < 0 ? channel : channel_send(channel, &order->base, fds, SPOOL_FILES);
 
     return r < 0 ? r : fd_take(&channel);
 }

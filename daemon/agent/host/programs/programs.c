@@ -44,7 +44,7 @@ static struct hosted *hosted_new(struct programs *programs, Wafer__RunLaunch *la
     attempt->launch = launch;
     attempt->name = text_format("%" PRIu64 ".%" PRIu64 ".%" PRIu64, start->job, start->fence->term,
                                 start->fence->epoch);
-    attempt->directory = attempt->log = attempt->channel = attempt->stream = -1;
+    attempt->directory = attempt->log = attempt->channel = -1;
     list_init(&attempt->store_tasks);
     list_push_tail(&programs->attempts, &attempt->link);
     arm_timer(programs);
@@ -70,7 +70,6 @@ static void hosted_free(struct hosted *attempt)
     wafer__run_status__free_unpacked(attempt->slurm.provisional, NULL);
     wafer__progress__free_unpacked(attempt->slurm.progress, NULL);
     wafer__checkpoint_ack__free_unpacked(attempt->verdict, NULL);
-    free(attempt->restore_error);
     free(attempt->name);
     free(attempt);
 }
@@ -115,8 +114,6 @@ static void set_last(struct hosted *attempt, Wafer__RunStatus *status)
     disconnect(attempt);
     attempt->last = status;
     attempt->log_is_dirty = attempt->log >= 0;
-    if (!status->end->detail)
-        status->end->detail = TAKE(attempt->restore_error);
     bool is_full = status->full_device && status->full_device == attempt->programs->vault_device;
     bool lacks_room =
         attempt->quota == QUOTA_LACKS_ROOM && status->end->cause == WAFER__CAUSE__FINISHED;
@@ -245,8 +242,7 @@ void hosted_advance(struct hosted *attempt)
     hosted_ship_log(attempt);
     /* The end waits for the log, so that readers get all of it, unless the vault is failing. */
     bool awaits_log = attempt->log_is_busy || attempt->log_is_unreachable;
-    bool has_pending_io =
-        attempt->stream >= 0 || !list_is_empty(&attempt->store_tasks) || awaits_log;
+    bool has_pending_io = !list_is_empty(&attempt->store_tasks) || awaits_log;
     if (!attempt->last || has_pending_io || slurm_expects_requeue(programs))
         return;
     if (!attempt->is_reported) {
@@ -326,7 +322,6 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, status);
         if (status->checkpoint)
             hosted_on_report(attempt, status->checkpoint);
-        transfer_serve(attempt, status);
         wafer__run_status__free_unpacked(status, NULL);
     }
     fd_closep(&fds[0]);
@@ -486,7 +481,7 @@ static void adopt(struct programs *programs, const char *name)
     attempt->log_is_adopted = true;
     if (announce_found(attempt)) {
         map_put(&programs->newest, launch->start->job, attempt);
-        transfer_recall(attempt);
+        hosted_recall_reports(attempt);
         connect_supervisor(attempt);
         thaw.has_freeze = true; /* the engine freezes it again if it has kept a simulated hang */
         hosted_send(attempt, &thaw, NULL);

@@ -119,13 +119,6 @@ struct hosted { /* one attempt */
     enum { QUOTA_UNTESTED, QUOTA_HAS_ROOM, QUOTA_LACKS_ROOM } quota; /* for its last backup */
     Wafer__CheckpointAck *verdict;                                   /* the last one */
 
-    /* For a supervisor of release 0.2.0. */
-    uint64_t transfer_number; /* the newest that was served */
-    int stream;               /* of the running transfer; -1: none */
-    uint64_t saved_step;      /* of the newest checkpoint written */
-    bool saved_is_acknowledged;
-    char *restore_error;
-
     uint64_t log_offset;       /* up to here the log is in the vault */
     Wafer__LogShare log_share; /* of a job on several hosts */
     bool log_is_busy, log_is_dirty, log_is_synced;
@@ -252,6 +245,8 @@ void hosted_interrupt_transfers(const struct hosted *attempt);
 void hosted_follow_room(struct hosted *attempt, const Wafer__RunStatus *status);
 void hosted_on_report(struct hosted *attempt, const Wafer__CheckpointReport *report);
 void hosted_on_ack(struct hosted *attempt, const Wafer__CheckpointAck *ack);
+/* Report again the checkpoints in the file `saved`, which only an older spool has. */
+void hosted_recall_reports(struct hosted *attempt);
 
 /* leftovers.c */
 void leftovers_load(struct programs *programs);
@@ -260,11 +255,6 @@ void leftovers_review(struct programs *programs);
 void leftovers_on_answer(struct programs *programs, const Wafer__KeptFiles *answer);
 Wafer__KeptFiles *leftovers_list(const struct programs *programs); /* the caller frees it */
 void leftovers_done(struct programs *programs);
-
-/* transfer.c */
-void transfer_serve(struct hosted *attempt, const Wafer__RunStatus *status);
-/* Report again the checkpoints that an earlier agent process wrote. */
-void transfer_recall(struct hosted *attempt);
 
 /* log.c */
 void hosted_ship_log(struct hosted *attempt);

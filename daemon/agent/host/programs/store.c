@@ -3,6 +3,7 @@
  * The supervisor stays until it has the controller's verdict, and repeats whatever a restart of
  * this process loses. It runs as the job's owner, so it may name only its own attempt's places. */
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/socket.h>
 
 #include "base/memory.h"
@@ -203,8 +204,6 @@ void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, in
 
 void hosted_interrupt_transfers(const struct hosted *attempt)
 {
-    if (attempt->stream >= 0)
-        shutdown(attempt->stream, SHUT_RDWR);
     list_foreach (&attempt->store_tasks, link)
         shutdown(CONTAINER_OF(link, struct store_task, link)->stream, SHUT_RDWR);
 }
@@ -239,10 +238,24 @@ void hosted_on_report(struct hosted *attempt, const Wafer__CheckpointReport *rep
 
 void hosted_on_ack(struct hosted *attempt, const Wafer__CheckpointAck *ack)
 {
-    attempt->saved_is_acknowledged |= ack->step == attempt->saved_step;
     if (ack->step != attempt->reported_step || !(ack->committed || ack->refused))
         return;
     wafer__checkpoint_ack__free_unpacked(attempt->verdict, NULL);
     attempt->verdict = MESSAGE_COPY(ack);
     send_verdict(attempt);
+}
+
+static void recall_report(void *userdata, ProtobufCMessage *record)
+{
+    const struct programs *programs = userdata;
+
+    programs->ops->on_checkpoint(programs->userdata, (Wafer__CheckpointReport *)record);
+    protobuf_c_message_free_unpacked(record, NULL);
+}
+
+void hosted_recall_reports(struct hosted *attempt)
+{
+    owned(fd_close) int fd = openat(attempt->directory, "saved", O_RDONLY | O_CLOEXEC);
+
+    spool_read(fd, &wafer__checkpoint_report__descriptor, recall_report, attempt->programs);
 }

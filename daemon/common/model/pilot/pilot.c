@@ -57,7 +57,7 @@ const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
     return arm == RUN_KIND(candidate) ? pilot->candidate_serving : pilot->baseline_serving;
 }
 
-/* Release 0.4.0 stored no length, but the throughput gives an estimate of it. A benchmark that
+/* An older benchmark has no length, but its throughput gives an estimate. A benchmark that
  * missed its limits even so keeps that result. */
 bool pilot_benchmark_is_short(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
 {
@@ -84,7 +84,7 @@ bool pilot_benchmark_counts(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm
     return round && !round->rate_limited && !is_untested && !pilot_benchmark_is_short(pilot, arm);
 }
 
-/* Older clients need `quality` and `thresholds` in every pilot, so their absence is all zeros. */
+/* The schema requires `quality` and `thresholds` in every pilot, so their absence is all zeros. */
 bool pilot_trains(const Wafer__PilotSpec *spec)
 {
     return !spec->serving || spec->quality->margin->micro || spec->quality->target->micro ||

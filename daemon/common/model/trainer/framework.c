@@ -64,17 +64,16 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag)
     return r;
 }
 
-/* A new adapter needs a new capability, because an older agent ignores its name. */
+/* A new adapter needs a capability for one release, because an older agent ignores its name. */
 static const struct adapter_row {
     const char *name;
-    enum capability capability;
     bool is_optional;   /* a job without it resumes through the framework's resume arguments */
     bool saves_on_time; /* it obeys checkpoint.max_interval */
 } adapters[] = {
-    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", CAPABILITY_ADAPTERS, true, true },
-    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", CAPABILITY_ADAPTERS, true, false },
-    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", CAPABILITY_ADAPTERS, false, false },
-    [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", CAPABILITY_LOOPS, false, true },
+    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", true, true },
+    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", true, false },
+    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", false, false },
+    [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", false, true },
 };
 
 static bool is_modelzoo(const Wafer__Framework *rules)
@@ -109,7 +108,7 @@ static const struct adapter_row *find_adapter(const Wafer__Program *program)
 
     if (!rules || (program->has_adapter && !program->adapter))
         return NULL;
-    /* Release 0.7.0 gave every file with this format the hook for phases. */
+    /* An older framework file has no `adapter`, so its format decides. */
     if (!rules->has_adapter)
         return is_modelzoo(rules) ? &adapters[WAFER__FRAMEWORK__ADAPTER__modelzoo] : NULL;
     size_t row = (size_t)rules->adapter;
@@ -121,13 +120,6 @@ const char *framework_adapter(const Wafer__Program *program)
     const struct adapter_row *adapter = find_adapter(program);
 
     return adapter ? adapter->name : NULL;
-}
-
-uint64_t framework_adapter_capability(const Wafer__Program *program)
-{
-    const struct adapter_row *adapter = find_adapter(program);
-
-    return adapter ? CAPABILITY_BIT(adapter->capability) : 0;
 }
 
 bool framework_adapts_loops(const Wafer__Program *program)

@@ -6,7 +6,6 @@
 
 #include "base/diag.h"
 #include "job.pb-c.h"
-#include "model/job/capability.h"
 
 enum { PATTERN_GROUPS_MAX = 9 };
 
@@ -32,8 +31,6 @@ const Wafer__Framework *framework_of_trainer(const Wafer__Program *program);
 
 /* The name of the adapter that runs inside the program's trainer, or NULL. */
 const char *framework_adapter(const Wafer__Program *program);
-/* The capability of the agents that have this adapter, as a set. It is empty without an adapter. */
-uint64_t framework_adapter_capability(const Wafer__Program *program);
 /* Whether that adapter is the one for waferd.resumable(). */
 bool framework_adapts_loops(const Wafer__Program *program);
 /* Whether the program has an adapter that obeys checkpoint.max_interval. */

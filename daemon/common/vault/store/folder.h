@@ -5,7 +5,7 @@
  *     ckpt/<job>/pieces/key      the job's key, as an envelope, so that key rotation covers it
  *
  * A folder is named <job>-<site ID>, so sites may share a bucket and each can find its own folders
- * without the vault. Release 0.3.0 used a random number in place of the ID.
+ * without the vault. An older store has a random number in place of the ID.
  *
  * Errors  as in bucket.h */
 #ifndef WAFERD_VAULT_STORE_FOLDER_H

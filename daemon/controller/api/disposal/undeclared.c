@@ -56,8 +56,8 @@ static void ignore_hold(void *userdata, int64_t time_us, bool held)
 {
 }
 
-/* Whether the job ran under release 0.8.0 or earlier, whose attempts lack the field `approval`. If
- * the history cannot be read, the answer is yes. */
+/* Whether the job's attempts lack the field `approval`. If the history cannot be read, the answer
+ * is yes. */
 static bool ran_under_old_release(struct store *store, const Wafer__JobState *job)
 {
     static const struct store_past_ops ops = { note_attempt, ignore_hold };

@@ -1,6 +1,6 @@
 /* undeclared — jobs that may have read a dataset through a link or mount, without declaring it.
  *
- * Clients up to release 0.8.0 did not compare these paths with the catalog. The controller has only
+ * The paths of an older job were never compared with the catalog. The controller has only
  * the stored text of a path, so an erasure names such a job and deletes nothing of it. */
 #ifndef WAFERD_API_DISPOSAL_UNDECLARED_H
 #define WAFERD_API_DISPOSAL_UNDECLARED_H

@@ -36,7 +36,6 @@
 #include "core/placement/reserved.h"
 #include "core/state/state.h"
 #include "core/usage/storage.h"
-#include "model/job/capability.h"
 #include "model/data/confinement.h"
 #include "model/given_up.h"
 #include "base/mentions.h"
@@ -348,7 +347,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     if (start.resume && start.resume->job != job->state.id && job->state.weights_only)
         SET(&start, weights_only, true);
     if (job->spec->message->program) {
-        SET(&start, pieces, true);
+        SET(&start, pieces, true); /* for the previous release */
         start.has_may_free_systems = start.may_free_systems = storing_is_allowed(core, job);
         start.confinement = (Wafer__Confinement *)job_confinement(core, job);
         if (job_needs_private_files(core, job))
@@ -366,21 +365,6 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     start.replica = replica_launch(core, job);
     gang_send_start(core, job, &start, only);
     wafer__replica_launch__free_unpacked(start.replica, NULL);
-}
-
-/* Release 0.7.0 ran such a job too, so it does not wait for a newer agent. */
-static void warn_of_old_agent(struct core *core, struct job *job)
-{
-    const Wafer__Program *program = job->spec->message->program;
-    const struct host *host = program && job->state.n_systems ? gang_leader(core, job) : NULL;
-
-    if (!host || !(host->lacks & framework_adapter_capability(program)))
-        return;
-    owned(free) char *text =
-        text_format("the agent on %s is version %s and runs no trainer adapter, so a restart there "
-                    "needs the script's own resume option; ask an operator to restart that agent",
-                    host->state.name, host->version);
-    program_warn(core, job, text);
 }
 
 void attempt_started(struct core *core, struct job *job, int64_t told_us)
@@ -414,7 +398,6 @@ void attempt_started(struct core *core, struct job *job, int64_t told_us)
     next.used = &used;
     attempt_record_job(core, WAFER__RECORD_KIND__JOB_STARTED, &next, text, NULL);
     move_compare_ranks(core, job, earlier_ranks);
-    warn_of_old_agent(core, job);
 }
 
 void attempt_suspended(struct core *core, struct job *job, bool suspended, const char *detail)

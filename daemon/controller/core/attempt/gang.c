@@ -21,13 +21,10 @@
 #include "core/slurm/advance.h"
 #include "core/usage/resource_use.h"
 #include "model/attempt_files.h"
-#include "model/job/capability.h"
 #include "model/job/program.h"
 #include "model/limits.h"
 #include "model/program_resources.h"
-#include "model/trainer/fallback_size.h"
 #include "model/trainer/framework.h"
-#include "model/trainer/older_spec.h"
 
 static struct system *system_at(const struct core *core, const struct job *job, size_t index)
 {
@@ -131,50 +128,17 @@ static uint8_t *resize_nodes(const struct core *core, const struct job *job, Waf
     return replace_spec(start, spec);
 }
 
-/* No agent needs `pilot_name`, `max_fails`, BUSY or a mailto: address, and older agents would
- * refuse them. The caller frees the result, which `start` may point to. */
-static uint8_t *omit_controller_keys(const struct job *job, Wafer__StartJob *start)
+/* After a failed import of the adapter, the job runs without one. The caller frees the result,
+ * which `start` may point to. */
+static uint8_t *omit_adapter(Wafer__StartJob *start)
 {
-    const Wafer__JobSpec *given = job->spec->message;
-    bool has_busy = given && fallback_has_condition(given->fallback, WAFER__CAUSE__BUSY);
-    bool has_mailto = false;
-
-    for (size_t i = 0; given && i < given->n_notify; i++)
-        has_mailto |= url_is_mailto(given->notify[i]->to);
-    if (!given || !(given->pilot_name || given->has_max_fails || has_busy || has_mailto))
+    if (!setbacks_have_failed_import(start->past_setbacks))
         return NULL;
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
-    free(TAKE(spec->pilot_name));
-    UNSET(spec, max_fails);
-    spec_drop_busy(spec);
-    while (has_mailto && spec->n_notify)
-        wafer__notify_spec__free_unpacked(spec->notify[--spec->n_notify], NULL);
-    return replace_spec(start, spec);
-}
-
-/* An agent of 0.7.0 refuses a job with a key that it does not know. One of 0.8.0 ignores
- * past_setbacks, so the spec itself turns the adapter off. */
-static void send_start(struct core *core, struct host *host, Wafer__StartJob start)
-{
-    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
-    bool is_older = host->lacks & CAPABILITY_BIT(CAPABILITY_ADAPTERS);
-    bool omits_adapter = setbacks_have_failed_import(start.past_setbacks);
-    bool lacks_loops = host->lacks & CAPABILITY_BIT(CAPABILITY_LOOPS);
-    Wafer__JobSpec *spec = is_older || omits_adapter || lacks_loops
-                               ? wafer__job_spec__unpack(NULL, start.spec.len, start.spec.data)
-                               : NULL;
-
-    if (spec && omits_adapter && program_variable(spec->program, LOOP_ADAPTER_VARIABLE))
+    if (program_variable(spec->program, LOOP_ADAPTER_VARIABLE))
         program_set_variable(spec->program, LOOP_ADAPTER_VARIABLE, text_copy("omitted"));
-    if (spec && omits_adapter)
-        SET(spec->program, adapter, false);
-    if (spec && lacks_loops)
-        spec_drop_loop_adapter(spec);
-    if (spec && is_older)
-        spec_fit_older_agent(spec);
-    __attribute__((unused)) owned(free) uint8_t *packed = spec ? replace_spec(&start, spec) : NULL;
-    message.start = &start;
-    effect_agent(core, host, &message);
+    SET(spec->program, adapter, false);
+    return replace_spec(start, spec);
 }
 
 void gang_send_start(struct core *core, const struct job *job, const Wafer__StartJob *start,
@@ -182,8 +146,9 @@ void gang_send_start(struct core *core, const struct job *job, const Wafer__Star
 {
     Wafer__Gang gang = WAFER__GANG__INIT;
     Wafer__StartJob own = *start;
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     __attribute__((unused)) owned(free) uint8_t *resized = resize_nodes(core, job, &own);
-    __attribute__((unused)) owned(free) uint8_t *shortened = omit_controller_keys(job, &own);
+    __attribute__((unused)) owned(free) uint8_t *without_adapter = omit_adapter(&own);
     owned(strings_done) struct strings addresses = { NULL, 0 };
 
     for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i)) {
@@ -196,6 +161,7 @@ void gang_send_start(struct core *core, const struct job *job, const Wafer__Star
     gang.system_count = (uint32_t)job->state.n_systems;
     gang.leader_address = gang_leader(core, job)->state.address;
     own.gang = gang.member_count > 1 ? &gang : NULL;
+    message.start = &own;
     for (size_t i = 0; i < job->state.n_systems; i += own.n_systems, gang.member++) {
         struct host *host = system_at(core, job, i)->agent;
         own.systems = start->systems + i;
@@ -203,7 +169,7 @@ void gang_send_start(struct core *core, const struct job *job, const Wafer__Star
         gang.first_system = (uint32_t)i;
         gang.address = host->state.address;
         if (!only || host == only)
-            send_start(core, host, own);
+            effect_agent(core, host, &message);
     }
 }
 
@@ -316,7 +282,6 @@ static Wafer__AttemptEnd *conclude(struct core *core, const struct job *job)
         if (leader->exit && leader->exit->has_setback && !result->exit->has_setback &&
             leader->exit->setback == WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN)
             SET(result->exit, setback, leader->exit->setback);
-        attempt_end_flag_saves(result);
         merge_results(core, job, result->exit);
     }
     /* The other hosts wait for the leader, but the leader may have started its program. */

@@ -113,38 +113,14 @@ void init_from_hand_over(struct core *core, const struct job *job, const Wafer__
     }
 }
 
-/* Otherwise the start order has the base model in a field that older agents know, or has none. */
-static bool needs_initial_field(const struct core *core, const struct job *job)
-{
-    const Wafer__CheckpointState *from = attempt_resumes_from(core, job);
-
-    if (!job->spec->message->program || !job->spec->terms.init_from)
-        return false;
-    return !job->state.weights_only || (from && from->job == job->state.id);
-}
-
 const Wafer__CheckpointState *init_from_for_restart(const struct core *core, const struct job *job)
 {
     const Wafer__CheckpointState *base = origin_base_model(&job->state);
 
-    return base && checkpoint_is_usable(base) && needs_initial_field(core, job) ? base : NULL;
-}
-
-bool init_from_is_essential(const struct job *job)
-{
-    if (!job->spec->message->program || !job->spec->terms.init_from)
-        return false;
-    const Wafer__CheckpointState *from = checkpoint_to_resume(job);
-    if (!from && job->state.weights_only)
-        return false;
-    from = in_place_to_resume(job) ?: from ?: job->state.origin;
-    return from && checkpoint_resume_step(from) == 0;
-}
-
-void init_from_warn_of_agent(struct core *core, struct job *job)
-{
-    if (needs_initial_field(core, job))
-        program_warn(core, job,
-                     "the job resumes from its own save without its base model (resume.init_from), "
-                     "because its agent is of an older release; upgrade the agent");
+    if (!base || !checkpoint_is_usable(base) || !job->spec->message->program ||
+        !job->spec->terms.init_from)
+        return NULL;
+    const Wafer__CheckpointState *from = attempt_resumes_from(core, job);
+    bool resumes_from_base = job->state.weights_only && !(from && from->job == job->state.id);
+    return resumes_from_base ? NULL : base;
 }

@@ -23,10 +23,5 @@ void init_from_hand_over(struct core *core, const struct job *job, const Wafer__
 
 /* For StartJob.initial: the base model of a program that restarts from other files, or NULL. */
 const Wafer__CheckpointState *init_from_for_restart(const struct core *core, const struct job *job);
-/* Whether the program restarts from outputs that include no save. An agent of release 0.6.0 would
- * run it without its base model. */
-bool init_from_is_essential(const struct job *job);
-/* Such an agent has started the job. Warn if the job has no base model there. */
-void init_from_warn_of_agent(struct core *core, struct job *job);
 
 #endif

@@ -13,7 +13,7 @@ static const char *short_machine(const Wafer__HostIdentity *identity)
     return identity->short_machine ? identity->short_machine : identity->machine;
 }
 
-/* Agents of 0.4.0 sent only `machine`, which changes with the domain. */
+/* An older record has only `machine`, which changes with the domain. */
 static bool is_same_machine(const Wafer__HostIdentity *a, const Wafer__HostIdentity *b)
 {
     return strcmp(a->machine, b->machine) == 0 || strcmp(short_machine(a), short_machine(b)) == 0;
@@ -45,7 +45,7 @@ static bool lists_attempt(const Wafer__Report *report, const struct job *job)
     return false;
 }
 
-/* Agents before 0.4.0 have no identity. A spool keeps a program until its end is acknowledged, so
+/* An older record has no identity. A spool keeps a program until its end is acknowledged, so
  * listing the attempt shows that the spool is the same. A modelled job dies with its agent. */
 static bool may_testify(const struct core *core, const struct host *host,
                         const Wafer__Report *report, const struct job *job)

@@ -203,10 +203,6 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
         ending.detail = detail;
     else if (end->exit && end->exit->filled_vault_disk)
         storage_note_refusal(core);
-    if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
-        ending.cause = WAFER__CAUSE__CONFIG;
-        ending.detail = "the agent is too old to run programs; restart wafersim";
-    }
     owned(free) char *on_host = NULL;
     if (job->spec->message->program && end->cause == WAFER__CAUSE__CONFIG && end->detail &&
         core->host_count > 1 && !gang_has_several(core, job))
@@ -402,8 +398,6 @@ void host_message(struct core *core, uint64_t link, const Wafer__ToController *m
     host->contact_mono_us = core->mono_us;
     if (message->started) {
         job = job_running_here(core, host, message->started->job, message->started->fence);
-        if (job && message->started->ignores_initial)
-            init_from_warn_of_agent(core, job);
         if (job)
             attempt_started(core, job, message->started->time_us);
         else if (late_member(core, core_job(core, message->started->job), host,

@@ -8,7 +8,6 @@
 #include "core/fallback/fallback.h"
 #include "core/fallback/stop_loss.h"
 #include "core/fallback/two_pools.h"
-#include "model/job/capability.h"
 #include "model/message.h"
 #include "plan/total.h"
 
@@ -21,15 +20,11 @@ static double seconds(int64_t us)
 
 /* ---- the pace in one pool ---- */
 
-/* Only agents since release 0.12.0, which added that capability, say whether they guess. */
-static bool reports_pace(const struct core *core, const struct job *job)
+static bool reports_pace(const struct job *job)
 {
     const struct progress *progress = job_progress(job);
 
-    if (!job->state.has_started_us || !progress->has_eta || progress->guesses_steps)
-        return false;
-    return !job->spec->message->program ||
-           !(gang_leader(core, job)->lacks & CAPABILITY_BIT(CAPABILITY_CHOSEN_SAVES));
+    return job->state.has_started_us && progress->has_eta && !progress->guesses_steps;
 }
 
 /* A pace holds only for the size with which it was measured. */
@@ -47,7 +42,7 @@ Wafer__PaceState *pace_of_attempt(const struct core *core, const struct job *job
 
     if (!job->spec->message->program || !job->spec->message->fallback)
         return NULL;
-    if (!reports_pace(core, job) || progress->total_steps <= progress->step)
+    if (!reports_pace(job) || progress->total_steps <= progress->step)
         return recorded ? recorded->pace : NULL;
     uint64_t first = progress->has_start_step ? progress->start_step : job->state.resume_step;
     uint64_t done = progress->step - min_u64(progress->step, first);
@@ -111,8 +106,8 @@ static struct pace pace_in(const struct core *core, const struct job *job, const
         now.ranks_per_system != measured->ranks_per_system)
         return unknown;
     return (struct pace){ .systems = measured->systems,
-                          .total_steps = reports_pace(core, job) ? job_progress(job)->total_steps
-                                                                 : measured->total_steps,
+                          .total_steps = reports_pace(job) ? job_progress(job)->total_steps
+                                                           : measured->total_steps,
                           .step_s = measured->step_s,
                           .startup_s = measured->startup_s };
 }
@@ -166,7 +161,7 @@ static double attempt_rest_s(const struct core *core, const struct job *job)
     const struct progress *progress = job_progress(job);
     int64_t warm_up_us = job->spec->message->program ? fallback_after_us(core, job) : 0;
 
-    if (!reports_pace(core, job) || core->now_us - job->state.started_us < warm_up_us)
+    if (!reports_pace(job) || core->now_us - job->state.started_us < warm_up_us)
         return NAN;
     return fmax(seconds(progress->eta_us) - seconds(core->now_us - progress->eta_since_us), 0);
 }
@@ -179,7 +174,7 @@ struct fit pace_fit(const struct core *core, const struct job *job)
 
     struct fit fit = compare(job, left_s, rest_in(core, job, two_pools_other(core, job)),
                              attempt_rest_s(core, job));
-    if (fit.where == FITS_UNMEASURED && (reports_pace(core, job) || !job->spec->message->program))
+    if (fit.where == FITS_UNMEASURED && (reports_pace(job) || !job->spec->message->program))
         fit.where = FITS_TOO_EARLY;
     return fit;
 }

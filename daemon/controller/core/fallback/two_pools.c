@@ -18,7 +18,7 @@
 #include "core/usage/quota_moves.h"
 #include "model/trainer/framework.h"
 
-/* Waiting replicas also returned in release 0.11.0, whose records lack the flag. */
+/* The older record of a waiting replica lacks the flag. */
 static bool awaits_both(const Wafer__UsedState *used)
 {
     return used->awaits_both || (used->is_replica && used->may_return);

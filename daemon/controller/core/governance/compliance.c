@@ -52,7 +52,7 @@ bool job_needs_private_files(const struct core *core, const struct job *job)
            results_are_classified(job_data_label(core, job).level);
 }
 
-/* Whether its latest attempt started without that protection. Release 0.5.0 did not record this,
+/* Whether its latest attempt started without that protection. An older record does not say,
  * but a label never falls below the one at submission. */
 static bool has_run_unprotected(const struct core *core, const struct job *job)
 {

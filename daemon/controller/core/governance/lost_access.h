@@ -21,7 +21,7 @@ char *lost_access_text(const struct core *core, const struct job *job);
 char *lost_access_review(const struct core *core, struct job *job);
 /* Note whether the project is open. Call this when such a hold begins, or its job moves. */
 void lost_access_note_project(const struct core *core, const char *project, Wafer__UsedState *used);
-/* Release 0.12.0 did not note that. For its holds, record whether the project is open now. */
+/* An older hold lacks that note. Record whether the project is open now. */
 void lost_access_note_old_holds(struct core *core);
 /* Whether the job is held for lost access, and the latest lookup ends that hold. */
 bool lost_access_has_returned(const struct core *core, const struct job *job);

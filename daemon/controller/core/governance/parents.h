@@ -15,7 +15,7 @@ struct parent {
     struct object object;
     const char *border;    /* NULL: its checkpoints may go to any project */
     bool reader_is_listed; /* as in JobData.Parent */
-    /* Release 0.10.0 stored no parent. If that job has ended, it is assumed to have the project
+    /* An older record has no parent. If that job has ended, it is assumed to have the project
      * and the data of its child. */
     bool is_assumed;
 };

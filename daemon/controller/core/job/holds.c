@@ -7,7 +7,7 @@
 #include "core/governance/approvals.h"
 #include "model/message.h"
 
-/* Release 0.7.0 and earlier did not record the kind of a hold. A person's hold had no cause. */
+/* An older record has no kind. In it, a person's hold has no cause. */
 static Wafer__Hold hold_of(const struct core *core, const struct job *job)
 {
     if (job->state.has_hold)

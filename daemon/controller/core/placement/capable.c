@@ -4,9 +4,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/checkpoint/checkpoints.h"
-#include "core/checkpoint/in_place.h"
-#include "core/checkpoint/init_from.h"
 #include "core/fallback/second_place.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
@@ -58,47 +55,17 @@ void capable_register(struct core *core, struct host *host, const Wafer__Capabil
             capable_count(CONTAINER_OF(link, struct system, agent_link));
 }
 
-static uint64_t needed_from(struct capability_job facts, const Wafer__CheckpointState *checkpoint,
-                            uint64_t among)
-{
-    Wafer__ResumeState *resume =
-        checkpoint && facts.spec->program
-            ? wafer__resume_state__unpack(NULL, checkpoint->resume.len, checkpoint->resume.data)
-            : NULL;
-
-    facts.resume = resume;
-    uint64_t needed = capabilities_needed(&facts, among);
-    wafer__resume_state__free_unpacked(resume, NULL);
-    return needed;
-}
-
-/* All origins count, because the job falls back on an older one without being queued again. */
 static uint64_t needed(const struct core *core, const struct job *job, uint64_t among)
 {
-    const Wafer__Confinement *confinement = job_confinement(core, job);
-
-    if (!confinement)
-        among &= ~CAPABILITIES_OF_HOSTS;
     if (!among || !job->spec->message)
         return 0;
-    const Wafer__CheckpointState *in_place = in_place_to_resume(job);
+    const Wafer__Confinement *confinement = job_confinement(core, job);
     const struct capability_job facts = {
         .spec = job->spec->message,
-        .needs_in_place = in_place_initial(job) ||
-                          (in_place && (in_place == job->state.origin || job->state.resume_wish)),
-        .needs_initial = init_from_is_essential(job),
-        .has_chosen_saves = job_used(&job->state)->chosen_saves,
-        .is_replica = job_is_replica(core, job),
-        .level = job_object(core, job).level,
         .confinement = confinement,
-        .may_span_hosts = confinement && job_may_span_hosts(core, job)
+        .may_span_hosts = confinement && job_may_span_hosts(core, job),
     };
-    const Wafer__CheckpointState *own = checkpoint_to_resume(job);
-    uint64_t set = needed_from(facts, own ? own : job->state.origin, among);
-
-    for (size_t i = 0; !own && i < job->state.n_older_origins; i++)
-        set |= needed_from(facts, job->state.older_origins[i], among);
-    return set;
+    return capabilities_needed(&facts, among);
 }
 
 uint64_t capable_scarce(const struct core *core, const struct job *job)
@@ -108,10 +75,14 @@ uint64_t capable_scarce(const struct core *core, const struct job *job)
     return pool ? needed(core, job, pool->lacks) : 0;
 }
 
-static char *refusal(uint64_t missing, const char *host)
+static char *refusal(uint64_t missing, const char *host, const char *version)
 {
     if (!missing)
         return NULL;
+    if (missing & CAPABILITY_BIT(CAPABILITY_RELEASE))
+        return text_format("the agent on %s is version %s, which does not work with this "
+                           "controller; see Upgrades in wafer-agent(8)",
+                           host, version);
     if (missing == CAPABILITY_BIT(CAPABILITY_SAME_PATHS))
         return text_format("%s does not have the job's directory; submit the job with --snapshot",
                            host);
@@ -123,7 +94,9 @@ static char *refusal(uint64_t missing, const char *host)
 
 char *capable_refusal(const struct core *core, const struct job *job, const struct system *system)
 {
-    return refusal(needed(core, job, system->agent->lacks), system->agent->state.name);
+    const struct host *agent = system->agent;
+
+    return refusal(needed(core, job, agent->lacks), agent->state.name, agent->version);
 }
 
 /* Why no agent in the job's pool can run it, or NULL. */
@@ -164,11 +137,13 @@ char *capable_fallback_warning(struct core *core, struct job *job)
                : NULL;
 }
 
-char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint64_t lacks)
+char *core_agent_refusal(const struct core *core, uint64_t id, const char *host,
+                         const Wafer__Capabilities *announced)
 {
     const struct job *job = core_job(core, id);
+    uint64_t missing = job ? needed(core, job, capabilities_missing(announced)) : 0;
 
-    return job ? refusal(needed(core, job, lacks), host) : NULL;
+    return missing ? refusal(missing, host, announced->version ?: "unknown") : NULL;
 }
 
 bool capable_excludes_owner(const struct host *host)

@@ -237,7 +237,7 @@ static void review_replicas(struct core *core, struct service *service)
         Wafer__ServiceState next = *service->state;
         Wafer__ServiceRevision revision = *next.current;
         struct job *job = active_job(core, next.replicas[i]->job);
-        /* Release 0.7.0 neither marked a replica nor recorded its callers. */
+        /* An older record has neither `is_replica` nor the callers. */
         if (job && !job_used(&job->state)->is_replica) {
             replica_mark(core, job);
             record_callers(core, service->state, job->state.id);

@@ -15,6 +15,7 @@
 #include "model/job/capability.h"
 #include "model/limits.h"
 #include "model/message.h"
+#include "net/hello.h"
 #include "net/link.h"
 #include "net/listener.h"
 #include "net/unpack.h"
@@ -37,8 +38,8 @@ struct agent_link {
     struct link *link;
     uint64_t number;
     uid_t uid;
-    uint32_t minor; /* of its protocol */
-    uint64_t lacks; /* capabilities */
+    char *old_release;                 /* NULL unless it is too old for this controller */
+    Wafer__Capabilities *capabilities; /* of its registration; or NULL */
     bool is_local;
     struct remote_host *remote; /* NULL: local, or being refused */
     char *host;                 /* once it has registered */
@@ -78,6 +79,8 @@ static void agent_close(struct agent_link *agent)
         log_notice("host %s: connection lost", agent->host);
     }
     wafer__kept_files__free_unpacked(agent->kept, NULL);
+    wafer__capabilities__free_unpacked(agent->capabilities, NULL);
+    free(agent->old_release);
     free(agent->host);
     free(agent);
     if (agents->daemon->stopping)
@@ -91,16 +94,30 @@ static void on_ready(struct link *link, void *userdata, const Wafer__Hello *peer
 {
     struct agent_link *agent = userdata;
 
-    agent->minor = peer->minor;
+    if (hello_check_release(peer, DAEMON_PROGRAM, NULL) < 0)
+        agent->old_release = text_copy(hello_release(peer));
+}
+
+/* An agent that is too old stays connected, so that its programs can finish. */
+static void deny_new_jobs(const struct agent_link *agent, Wafer__Report *report)
+{
+    if (!report->capabilities) {
+        report->capabilities = message_create(&wafer__capabilities__descriptor);
+        report->capabilities->version = text_copy(agent->old_release);
+    }
+    capabilities_deny(report->capabilities, CAPABILITY_RELEASE);
+    log_warning("host %s gets no new job, because its agent is version %s", report->host,
+                agent->old_release);
 }
 
 static void on_registration(struct agent_link *agent, Wafer__Report *report)
 {
     struct agents *agents = agent->agents;
 
-    if (!report->capabilities)
-        report->capabilities = capabilities_of_protocol(agent->minor);
-    agent->lacks = capabilities_missing(report->capabilities);
+    if (agent->old_release)
+        deny_new_jobs(agent, report);
+    wafer__capabilities__free_unpacked(agent->capabilities, NULL);
+    agent->capabilities = report->capabilities ? MESSAGE_COPY(report->capabilities) : NULL;
     /* Before the core sees it: its Welcome holds the clock as it runs from now on. */
     daemon_agent_came(agents->daemon, report->time_us);
     log_notice("host %s registered with %zu systems", report->host, report->n_systems);
@@ -146,9 +163,6 @@ static void pass_on(struct agent_link *agent, Wafer__ToController *message)
     struct input input = { .type = INPUT_AGENT,
                            .agent = { .link = agent->number, .message = message } };
 
-    /* The core does not know the capabilities of an agent in Slurm. */
-    if (message->started && agent->lacks & CAPABILITY_BIT(CAPABILITY_BASE_MODEL))
-        message->started->has_ignores_initial = message->started->ignores_initial = true;
     if (!peer)
         daemon_step(agent->agents->daemon, &input);
     else if (!slurm_pools_from_agent(agent->agents->slurm, agent->number, peer, message))
@@ -205,16 +219,6 @@ static bool refuse_registration(struct agent_link *agent, Wafer__ToController *m
     return true;
 }
 
-/* After a package upgrade, an agent that was not restarted runs the new supervisor. Its host can read
- * the saves that it writes, so their job must not wait for a newer agent. */
-static void clear_loop_format(const struct agent_link *agent, Wafer__CheckpointReport *checkpoint)
-{
-    bool is_older = agent->lacks & CAPABILITY_BIT(CAPABILITY_LOOP_SAVES_2);
-
-    if (is_older && checkpoint && checkpoint->resume)
-        UNSET(checkpoint->resume, loop_saves_2);
-}
-
 static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, size_t length)
 {
     struct agent_link *agent = userdata;
@@ -243,9 +247,6 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
     track_files(agent, message);
     if (message->report)
         on_report(agent, message->report);
-    clear_loop_format(agent, message->checkpoint);
-    for (size_t i = 0; message->report && i < message->report->n_checkpoints; i++)
-        clear_loop_format(agent, message->report->checkpoints[i]);
     series_on_agent(agent->agents->daemon->series, agent->host, message);
     if (message->task) {
         task_streams_from_agent(agent->agents->daemon, agent->number, message->task);
@@ -432,7 +433,8 @@ static int send_remote(struct agent_link *agent, const Wafer__ToAgent *message)
 static bool refuse_start(struct agent_link *agent, const Wafer__StartJob *start)
 {
     struct daemon *daemon = agent->agents->daemon;
-    owned(free) char *why = core_agent_refusal(daemon->core, start->job, agent->host, agent->lacks);
+    owned(free) char *why =
+        core_agent_refusal(daemon->core, start->job, agent->host, agent->capabilities);
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
     Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
 
@@ -483,7 +485,7 @@ uint64_t agents_link_for_tasks(const struct agents *agents, const char *host)
     list_foreach (&agents->links, link) {
         const struct agent_link *agent = CONTAINER_OF(link, struct agent_link, list_link);
         if (host && agent->host && strcmp(agent->host, host) == 0)
-            newest = agent->lacks & CAPABILITY_BIT(CAPABILITY_TASKS) ? 0 : agent->number;
+            newest = agent->number;
     }
     return newest;
 }

@@ -735,7 +735,7 @@ static void on_registration(struct slot *slot, uint64_t link, const struct tls_p
 
     if (!use->boot_id) {
         use->boot_id = text_copy(boot_id);
-        /* The peer may be a relay or a NAT gateway. Agents before 0.3.0 report no address. */
+        /* The peer may be a relay or a NAT gateway. */
         use->address = text_copy(is_ip_address(report->address) ? report->address : peer->address);
     }
     if (strcmp(use->boot_id, boot_id) != 0)

@@ -217,7 +217,7 @@ void ssh_hosts_on_registration(const struct ssh_hosts *hosts, Wafer__Report *rep
     const struct ssh_host *host = find(hosts, report->host);
 
     if (host && host->config->has_same_paths && !host->config->same_paths && report->capabilities)
-        MESSAGE_APPEND(report->capabilities, names, text_copy(LACKS_SAME_PATHS));
+        capabilities_deny(report->capabilities, CAPABILITY_SAME_PATHS);
 }
 
 static bool uses_registry(const char *registry, const void *userdata)

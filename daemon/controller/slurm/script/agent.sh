@@ -12,7 +12,6 @@ set -- --host "$1" --pool "$W_POOL=$W_PLATFORM:1:slurm"
 [ -z "$W_INBOX" ] || set -- "$@" --inbox "$W_INBOX" --epoch "$W_EPOCH"
 [ -z "$W_GIVE_UP" ] ||
     set -- "$@" --start-wait "$W_START_WAIT" --give-up-file "$W_GIVE_UP"
-for name in $W_CHANGED; do set -- "$@" --env "$W_POOL:$name"; done
 for name in $W_DEVICES; do
     if value=$(printenv $name); then set -- "$@" --env "$W_POOL:$name=$value"; fi
 done

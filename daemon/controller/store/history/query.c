@@ -147,7 +147,7 @@ static int refresh(struct store *store, Wafer__Job *view, const Wafer__JobState 
 
     if (r < 0)
         return r;
-    result_set_in_view(view, result_of_view(view)); /* 0.7.0 stored only sentences */
+    result_set_in_view(view, result_of_view(view)); /* an older view has only sentences */
     if (is_own(view->checkpoint, view->id))
         set_checkpoint(view, NULL);
     view->has_stored_bytes = false;

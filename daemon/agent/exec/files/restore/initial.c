@@ -21,7 +21,7 @@ static char *directory_of(const struct job_files *job_files)
 }
 
 /* A snapshot job's WAFER_CKPT_DIR is a subdirectory of its result. Links give those files the paths
- * that they would have without a snapshot. Scripts for release 0.6.0 use the longer paths. */
+ * that they would have without a snapshot. */
 static void link_checkpoint_dir(const struct file_index *index, const char *directory)
 {
     static const char prefix[] = WORKDIR_CHECKPOINTS "/";
@@ -81,8 +81,7 @@ static int restore_stored(struct resumption *self, const Wafer__CheckpointState 
 static int restore_copy(struct resumption *self, const char *directory, struct diag *diag)
 {
     struct transfer *store = &self->job_files->store;
-    const Wafer__RunLaunch *launch = self->job_files->attempt->launch;
-    const Wafer__StartJob *start = launch->start;
+    const Wafer__StartJob *start = self->job_files->attempt->launch->start;
     const Wafer__CheckpointState *from = start->init_in_place ?: start->initial;
 
     mkdir(directory, 0700);
@@ -92,9 +91,6 @@ static int restore_copy(struct resumption *self, const char *directory, struct d
         return diag_fail(diag, -ENOENT, "the controller offers no checkpoint for resume.init_from");
     if (from->in_place)
         return resume_copy_initial(self, from, directory, diag);
-    /* An agent that has not been restarted since an upgrade would send the job's own checkpoint. */
-    if (!launch->serves_initial)
-        return diag_fail(diag, -ENOTSUP, "Waferd was upgraded on this host; restart its agent");
     store->reads_initial = true;
     int r = restore_stored(self, from, directory, diag);
     store->reads_initial = false;

@@ -9,7 +9,7 @@
 /* Replace `ret` with the files that this host gets. */
 int stored_load_index(struct job_files *job_files, const Wafer__CheckpointState *from,
                       struct file_index *ret, struct diag *diag);
-/* For a checkpoint of release 0.2.0, which has no index. `ret_path` is absolute. */
+/* For an older checkpoint, which has no index. `ret_path` is absolute. */
 int stored_extract_archive(struct job_files *job_files, const Wafer__CheckpointState *from,
                            const char *directory, char **ret_path, uint64_t *ret_step,
                            struct diag *diag);

@@ -430,7 +430,7 @@ static void choose_as_one_host(const struct restart *restart, struct choice *ret
     }
     if (!ret->path && last_resort(restart))
         choose_on_disk(restart, last_resort(restart), ret);
-    /* Release 0.3.0 recognised names that are no saves now. */
+    /* An older checkpoint may have a resume point whose name is not that of a save. */
     if (!ret->path && point && !restart->listing->count && stored_save_is_on_disk(restart))
         choose_stored(restart, ret);
     step_back(restart, ret);

@@ -81,7 +81,7 @@ static Wafer__Response *list_new(const struct request *request,
         SET(item, may_decide, is_approver(request, item));
         bool is_described = item->n_datasets || item->service || item->pilot || item->cited_pilot;
         const struct job *job = is_described ? NULL : approval_job(request->core, item, NULL);
-        if (job) /* release 0.7.0 stored no description */
+        if (job) /* an older record has no description */
             approval_describe(request->core, job, item);
     }
     return response;

@@ -125,7 +125,8 @@ static bool record_upload(struct request *request, const struct job *job, const 
     }
     if (!checkpoint->has_file_bytes) {
         refuse(request, checkpoint->job, "E_STATE", EXIT_STATE, NULL,
-               text_copy("cannot upload a checkpoint of a modelled job or of release 0.2.0"));
+               text_copy("cannot upload a checkpoint that has no index of files, such as that of a "
+                         "modelled job"));
         return false;
     }
     if (!export_is_allowed(request, job, NULL))

@@ -193,32 +193,6 @@ Wafer__DataPlan *data_plan_new(const struct core *core, const struct job *job,
 
 /* ---- the policy in force ---- */
 
-/* True if `call` was among the actions. */
-static bool remove_call(Wafer__Role__Action *actions, size_t *count)
-{
-    size_t before = *count;
-
-    *count = 0;
-    for (size_t i = 0; i < before; i++)
-        if (actions[i] != WAFER__ROLE__ACTION__call)
-            actions[(*count)++] = actions[i];
-    return *count < before;
-}
-
-/* The waferd-policy of release 0.7.0 would crash on an action that it does not know. */
-static void separate_newer_actions(Wafer__PolicySet *set, const Wafer__Roles *all)
-{
-    bool has_call = false;
-
-    for (size_t i = 0; set->roles && i < set->roles->n_roles; i++) {
-        Wafer__Role *role = set->roles->roles[i];
-        has_call |= remove_call(role->own, &role->n_own);
-        has_call |= remove_call(role->project, &role->n_project);
-        has_call |= remove_call(role->all, &role->n_all);
-    }
-    set->all_roles = has_call ? MESSAGE_COPY(all) : NULL;
-}
-
 /* False: refused. */
 static bool is_valid_draft(struct request *request, const Wafer__Roles *draft)
 {
@@ -242,7 +216,6 @@ void on_policy_show(struct request *request)
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY);
     Wafer__PolicySet set = policies_in_force(request->core);
     response->policy = MESSAGE_COPY(&set);
-    separate_newer_actions(response->policy, set.roles);
     if (draft)
         lost_access_under(request->core, draft, &response->policy->lost_access,
                           &response->policy->regained_access);

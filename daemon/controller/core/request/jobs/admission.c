@@ -480,8 +480,7 @@ static bool check_fallback_pool(struct request *request, const struct candidate 
     return accept_unless(request, job, "fallback.pool", why);
 }
 
-/* A size that the job only keeps from its own pool gives a warning, because release 0.7.0 accepted
- * such a job. */
+/* A size that the job only keeps from its own pool gives a warning, and is not refused. */
 static bool check_fallback_size(struct request *request, const struct candidate *job)
 {
     const struct pool *pool = job->fallback;
@@ -915,7 +914,7 @@ static void set_demands(const struct core *core, const struct candidate *job,
     ret[POOL_OWN] =
         (struct pool_demand){ job->party.pool, systems, asked->job_count + asked->waiting_count };
     ret[POOL_FALLBACK] = (struct pool_demand){ .pool = job->fallback, .systems = systems };
-    if (job->moved) /* 0.7.0 did not count the size that a job keeps */
+    if (job->moved) /* a size that the job only keeps does not count */
         ret[POOL_FALLBACK].systems = fallback_has_own_size(job->spec) ? job->fallback_systems : 0;
     if (asked->previous && asked->previous->state.next_queue)
         ret[POOL_NEXT] = proposal_of_job(core, asked->previous, RULES_OF_QUOTAS).pools[POOL_NEXT];

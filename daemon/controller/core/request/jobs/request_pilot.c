@@ -443,7 +443,7 @@ static bool start(struct request *request, const Wafer__Pilot *pilot)
     next.code = asked->code;
     if (program && program->snapshot && !(next.snapshot && next.snapshot->digest)) {
         refuse(request, 0, "E_FIELD", EX_DATAERR, "program.snapshot",
-               text_copy("this client cannot store the snapshot of a pilot" HINT "upgrade wafer"));
+               text_copy("the request lacks the snapshot of the pilot"));
         return false;
     }
     owned(spec_free) Wafer__JobSpec *template = pilot_template(&next);

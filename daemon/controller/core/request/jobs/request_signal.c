@@ -5,21 +5,16 @@
 #include "core/attempt/gang.h"
 #include "core/request/batch.h"
 #include "core/request/request.h"
-#include "model/job/capability.h"
 #include "model/message.h"
 
 enum { LAST_SIGNAL = 64 };
 
-static const char *obstacle(const struct core *core, const struct job *job)
+static const char *obstacle(const struct job *job)
 {
     if (!job->spec->message->program)
         return "it is a modelled workload, and has no processes";
     if (!job_has_systems(job) || !job->state.has_started_us)
         return "it is not running";
-    for (size_t i = 0; i < job->state.n_systems; i++)
-        if (core_system(core, job->state.systems[i])->agent->lacks &
-            CAPABILITY_BIT(CAPABILITY_SIGNALS))
-            return "its agent is older than release 0.4.0";
     return NULL;
 }
 
@@ -31,7 +26,7 @@ static bool signal_job(struct request *request, struct job *job)
     Wafer__SignalJob order = WAFER__SIGNAL_JOB__INIT;
     Wafer__Fence fence = WAFER__FENCE__INIT;
 
-    if (obstacle(request->core, job))
+    if (obstacle(job))
         return false;
     owned(free) char *text = text_format("signal %u", asked->signal);
     record.kind = WAFER__RECORD_KIND__JOB_SIGNALLED;
@@ -65,5 +60,5 @@ void on_signal(struct request *request)
     else if (!batch_apply(request, job, array, BATCH_FIRST_TO_LAST, signal_job))
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
                text_format("job %s cannot be signalled: %s", job_label(&job->state).text,
-                           obstacle(request->core, job)));
+                           obstacle(job)));
 }

@@ -5,7 +5,6 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
-#include "batch/mail_types.h"
 #include "batch/batch_script.h"
 #include "batch/pool_options.h"
 #include "core/cluster/fencing.h"
@@ -33,7 +32,6 @@
 #include "model/job/program.h"
 #include "model/program_resources.h"
 #include "model/trainer/framework.h"
-#include "model/trainer/older_spec.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -706,28 +704,6 @@ static uint64_t hash_of(const Wafer__JobSpec *spec)
     return hash64(packed.data, packed.len);
 }
 
-/* An older client sent the same job without the keys that a launcher, a framework, or a script's
- * time or mail option now implies. */
-static uint64_t body_hash_of(const struct request *request, const Wafer__SubmitRequest *asked)
-{
-    const struct key *key = core_key(request->core, key_hash(request->uid, asked->key));
-    uint64_t hash = hash_of(asked->spec);
-
-    if (!key || key->body_hash == hash)
-        return hash;
-    Wafer__JobSpec *older = MESSAGE_COPY(asked->spec);
-    static const char *const later_variables[] = { SCRIPT_TIME_VARIABLE, MAIL_TYPE_VARIABLE, MAIL_USER_VARIABLE, LOOP_ADAPTER_VARIABLE };
-    for (size_t i = 0; older->program && i < ELEMENTS(later_variables) && key->body_hash != hash_of(older); i++)
-        program_set_variable(older->program, later_variables[i], NULL);
-    if (key->body_hash != hash_of(older))
-        spec_drop_launcher_keys(older);
-    if (key->body_hash != hash_of(older))
-        spec_drop_implied_keys(older);
-    hash = hash_of(older);
-    wafer__job_spec__free_unpacked(older, NULL);
-    return hash;
-}
-
 /* Add a note to the reply for a known key. The client describes a job that has left memory. */
 static void note_existing_job(struct core *core, uint64_t hash)
 {
@@ -782,7 +758,7 @@ void submission_handle(struct request *request, const Wafer__SubmitRequest *aske
     job_terms(&completed.spec, &terms);
     if (!submission_is_permitted(request, &completed.spec, &terms))
         return;
-    if (asked->key && request_is_known(request, asked->key, body_hash_of(request, asked), &key)) {
+    if (asked->key && request_is_known(request, asked->key, hash_of(asked->spec), &key)) {
         note_existing_job(request->core, key.hash);
         return;
     }

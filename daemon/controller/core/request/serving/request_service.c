@@ -221,19 +221,13 @@ static void scale(struct request *request, struct service *service, uint32_t rep
     answer(request, service);
 }
 
-/* A client before 0.10.0 does not know the limit, and must not remove it. `service` may be NULL. */
-static uint32_t wanted_per_user(const Wafer__ServiceUpRequest *asked, const struct service *service)
-{
-    return asked->has_per_user || !service ? asked->per_user : service->state->current->per_user;
-}
-
 static bool only_scales(const struct request *request, const struct service *service)
 {
     const Wafer__ServiceUpRequest *asked = request->message->service_up;
     const Wafer__ServiceRevision *revision = service->state->current;
     bool has_new_counts = revision->replicas != asked->replicas ||
                           revision->standby != asked->standby ||
-                          revision->per_user != wanted_per_user(asked, service);
+                          revision->per_user != asked->per_user;
 
     return !has_failed(service) && defines_same_replica(asked, revision) && has_new_counts &&
            permits_service(request, service, request->action);
@@ -268,7 +262,7 @@ void on_service_up(struct request *request)
     Wafer__ServiceState next = WAFER__SERVICE_STATE__INIT;
     const char *error = up_error(request, service);
     uint64_t id = core->next_job;
-    uint32_t per_user = wanted_per_user(asked, service);
+    uint32_t per_user = asked->per_user;
 
     if (error) {
         refuse(request, 0, "E_FIELD", EX_DATAERR, NULL, text_copy(error));

@@ -1,0 +1,24 @@
+#!/bin/sh
+# A site of the previous release is upgraded while its jobs run, with the agents first.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # the libraries have the variables; jobs expand their own
+release=$("$(dirname "$0")/build_releases.sh" --last)
+. "$(dirname "$0")/releases_lib.sh"
+
+install_release "$old" && start_controller && start_agent && first=$(start ./training) && second=$(start ./training) &&
+    has_step_100 "$first" && has_step_100 "$second"
+ok "two trainings run under $release"
+
+install_release "$current" && restart_agent && run 0 -o json system ls &&
+    same "$(jq -c '.items[0].missing_capabilities - ["confinement", "network-filter", "job-limits", "owner-exclusion"]' "$folder/out")" '[]'
+ok 'the new agent has every capability that the controller knows, apart from those of its host'
+run 0 requeue "$second" && within 60 is "$second" ' | .state == "RUNNING" and .attempt == 2' true &&
+    third=$(start ./training) && has_step_100 "$third" &&
+    run 0 run --timeout "$patience" --init-from "$first@100" -- sh -c 'test -s "$WAFER_BASE_MODEL"'
+ok 'it starts and resumes programs for that controller'
+touch "$folder/go" && has_plain_weights "$first" 1 && has_plain_weights "$second" 2 && has_plain_weights "$third" 1
+ok "they end with a plain run's weights"
+
+rm "$folder/go" && fourth=$(start ./training) && has_step_100 "$fourth" && restart_controller && touch "$folder/go" &&
+    has_plain_weights "$fourth" 1
+ok 'so does one that runs through the upgrade of the controller'
+finish

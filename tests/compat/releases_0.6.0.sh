@@ -1,2 +1,0 @@
-#!/bin/sh
-exec "$(dirname "$0")/releases_0.4.0.sh" 0.6.0
