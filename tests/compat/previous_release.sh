@@ -35,6 +35,8 @@ ok 'the client of this release works with that controller'
 old_schema=$(schema) && install_release "$current" && restart_controller && id=$(train --set "resume.from=$secret@5") && exports_model "$id" &&
     run 0 requeue "$second" && within 60 is "$second" ' | .state == "RUNNING" and .attempt == 2' true && with_client "$current" client_works
 ok 'after the upgrade, the agent that was not restarted starts and resumes programs'
+install_release "$old" && with_client "$current" run 0 run --timeout "$patience" true && install_release "$current"
+ok "a host that still has the supervisor of $release runs a program"
 run 0 run --timeout "$patience" --array 0-1 --max-fails 1 --wait true
 ok 'it runs a job with a key that only the controller uses'
 with_client "$old" client_works

@@ -1,7 +1,9 @@
 #!/bin/sh
 # An older agent kept each checkpoint report in the file `saved` of the attempt's spool. A restarted agent repeats them.
-# shellcheck disable=SC1091,SC2154 # the library has the variables
+# shellcheck disable=SC1091,SC2034,SC2154 # the library has the variables
 . "$(dirname "$0")/lib.sh"
+cp -R "$top_srcdir/policies" "$folder" && sed -i "s/uids: \[0\]/uids: [$(id -u)]/" "$folder/policies/roles.yaml" || exit 99
+speed=1
 
 # A CheckpointReport after its length: the job, the fence, the step 7, the kind FAILED and a detail.
 failed_report() { # JOB.TERM.EPOCH

@@ -51,6 +51,12 @@ cmp -s "$folder/out" "$folder/followed" && cmp -s "$folder/out" "$folder/far"
 ok 'and has printed each line once'
 stop_all
 
+# The record names its own inode, so sed -i would make it a copy.
+begin upgraded && sim=$(systems_pid) && kill_daemon && record=$(cut -d ' ' -f 1-4 "$dir/wafersim.pid") &&
+    echo "$record 0.1.0" >"$dir/wafersim.pid" && begin upgraded && [ "$(systems_pid)" != "$sim" ]
+ok 'a controller replaces the agent that another release has left running'
+stop_all
+
 # A copy of the directory, made while it is in use. A record that is written during the copy would be reported as lost.
 every_thread_is_stopped() { ! grep -q '^State:.[^T]' "/proc/$daemon"/task/*/status; }
 begin original
