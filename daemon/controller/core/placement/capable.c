@@ -80,8 +80,8 @@ static char *refusal(uint64_t missing, const char *host, const char *version)
     if (!missing)
         return NULL;
     if (missing & CAPABILITY_BIT(CAPABILITY_RELEASE))
-        return text_format("the agent on %s is version %s, which does not work with this "
-                           "controller; see Upgrades in wafer-agent(8)",
+        return text_format("the agent on %s is version %s, which is too old for this "
+                           "controller; upgrade and restart it",
                            host, version);
     if (missing == CAPABILITY_BIT(CAPABILITY_SAME_PATHS))
         return text_format("%s does not have the job's directory; submit the job with --snapshot",
