@@ -10,6 +10,13 @@
 #include "cli/text/units.h"
 #include "tap.h"
 
+/* ck_assert_str_eq() would keep a pointer into the returned struct beyond its lifetime. */
+#define assert_text(call, expected)                                                                \
+    do {                                                                                           \
+        auto result = (call);                                                                      \
+        ck_assert_str_eq(result.text, expected);                                                   \
+    } while (0)
+
 static const struct {
     uint64_t count;
     const char *text, *grouped, *digits;
@@ -27,9 +34,9 @@ static const struct {
 
 START_TEST(counts_are_short_and_never_rounded_up)
 {
-    ck_assert_str_eq(units_count(counts[_i].count).text, counts[_i].text);
-    ck_assert_str_eq(units_grouped(counts[_i].count).text, counts[_i].grouped);
-    ck_assert_str_eq(units_digits(counts[_i].count).text, counts[_i].digits);
+    assert_text(units_count(counts[_i].count), counts[_i].text);
+    assert_text(units_grouped(counts[_i].count), counts[_i].grouped);
+    assert_text(units_digits(counts[_i].count), counts[_i].digits);
 }
 END_TEST
 
@@ -48,20 +55,20 @@ static const struct {
 
 START_TEST(durations_read_as_a_clock_and_as_an_age)
 {
-    ck_assert_str_eq(units_seconds(durations[_i].seconds).text, durations[_i].clock);
+    assert_text(units_seconds(durations[_i].seconds), durations[_i].clock);
     if (durations[_i].ago)
-        ck_assert_str_eq(units_ago(durations[_i].seconds).text, durations[_i].ago);
+        assert_text(units_ago(durations[_i].seconds), durations[_i].ago);
 }
 END_TEST
 
 START_TEST(sizes_and_decimals)
 {
-    ck_assert_str_eq(units_bytes(0).text, "0 B");
-    ck_assert_str_eq(units_bytes(1023).text, "1023 B");
-    ck_assert_str_eq(units_bytes(INT64_C(28991029248)).text, "27.0 GiB");
-    ck_assert_str_eq(units_bytes(INT64_MAX).text, "8.0 EiB");
-    ck_assert_str_eq(units_decimal(2412345, 4).text, "2.4123");
-    ck_assert_str_eq(units_decimal(-500000, 1).text, "-0.5");
+    assert_text(units_bytes(0), "0 B");
+    assert_text(units_bytes(1023), "1023 B");
+    assert_text(units_bytes(INT64_C(28991029248)), "27.0 GiB");
+    assert_text(units_bytes(INT64_MAX), "8.0 EiB");
+    assert_text(units_decimal(2412345, 4), "2.4123");
+    assert_text(units_decimal(-500000, 1), "-0.5");
 }
 END_TEST
 
@@ -71,11 +78,11 @@ START_TEST(times_carry_their_offset)
 
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     tzset();
-    ck_assert_str_eq(units_time(us, true).text, "2026-01-15 09:00:00Z");
-    ck_assert_str_eq(units_time(us, false).text, "2026-01-15 10:00:00+01:00");
+    assert_text(units_time(us, true), "2026-01-15 09:00:00Z");
+    assert_text(units_time(us, false), "2026-01-15 10:00:00+01:00");
     setenv("TZ", "IST-5:30", 1);
     tzset();
-    ck_assert_str_eq(units_time(us, false).text, "2026-01-15 14:30:00+05:30");
+    assert_text(units_time(us, false), "2026-01-15 14:30:00+05:30");
 }
 END_TEST
 

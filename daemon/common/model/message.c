@@ -119,7 +119,7 @@ static ProtobufCMessage *copy_message(struct arena *arena, const ProtobufCMessag
     ProtobufCMessage *copy = arena ? arena_take(arena, type->sizeof_message)
                                    : memory_resize(NULL, 1, type->sizeof_message);
 
-    type->message_init(copy);
+    protobuf_c_message_init(type, copy);
     for (unsigned first = 0; first < shape->count; first += SHAPE_GROUP) {
         uint64_t set = shape_set_fields(shape, first, message);
         for (; set; set &= set - 1) {
