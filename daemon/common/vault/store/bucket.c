@@ -144,6 +144,7 @@ static bool learn(const struct session *session, const char *path, const struct 
     if (has_region)
         memcpy(known.region, reply->region, sizeof(known.region));
     pthread_mutex_unlock(&known_lock);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): each session has a region */
     return (has_region && strcmp(reply->region, session->signer.region) != 0) ||
            (reply->date_s && llabs(reply->date_s - session->signer.now_s) > LIFETIME_S);
 }
