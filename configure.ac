@@ -13,12 +13,21 @@ AC_PROG_RANLIB
 AC_PROG_AWK
 AC_PROG_MKDIR_P
 AX_REQUIRE_DEFINED([AX_APPEND_COMPILE_FLAGS])
-AX_CHECK_COMPILE_FLAG([-std=gnu17],[CFLAGS="$CFLAGS -std=gnu17"],
-  [AC_MSG_ERROR([a C17 compiler is needed])])
+AC_CACHE_CHECK([whether $CC is GCC 16 or Clang 22, or later],[waferd_cv_recent_compiler],
+  [AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
+#if __GNUC__ < 16 && __clang_major__ < 22
+#error
+#endif]])],[waferd_cv_recent_compiler=yes],[waferd_cv_recent_compiler=no])])
+AS_IF([test "$waferd_cv_recent_compiler" = no],
+  [AC_MSG_ERROR([$CC is too old; set CC to GCC 16 or Clang 22, or later (see docs/start/install.md)])])
+# Not in CFLAGS, which the caller of make may replace.
+CC="$CC -std=gnu23"
 # Our warnings live apart from CFLAGS, so that generated code compiles without them.
 # Parameters may go unused: a callback takes what its library passes.
+# Without -fzero-init-padding-bits, GCC's `{ 0 }` clears only the first member of a union.
 AX_APPEND_COMPILE_FLAGS([-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
-  -Wno-unused-parameter -Wpointer-arith -Wformat=2 -Wvla -Wundef -Wswitch -fstack-protector-strong -fno-common],
+  -Wno-unused-parameter -Wpointer-arith -Wformat=2 -Wvla -Wundef -Wswitch -fstack-protector-strong -fno-common \
+  -fzero-init-padding-bits=unions],
   [WARN_CFLAGS],[-Werror])
 AC_ARG_ENABLE([werror],
   [AS_HELP_STRING([--enable-werror],[turn warnings into errors (as CI does)])],
@@ -49,7 +58,7 @@ AS_IF([test "$enable_coverage" = yes],
 AS_IF([test "$enable_fuzzing" = yes],
   [SAN_CFLAGS="$SAN_CFLAGS -fsanitize=fuzzer-no-link,address,undefined -fno-omit-frame-pointer"
    AX_CHECK_COMPILE_FLAG([-fsanitize=fuzzer-no-link],[],
-     [AC_MSG_ERROR([--enable-fuzzing needs clang: ./configure CC=clang --enable-fuzzing])])])
+     [AC_MSG_ERROR([--enable-fuzzing needs clang: ./configure CC=clang-22 --enable-fuzzing])])])
 AC_SUBST([SAN_CFLAGS])
 AM_CONDITIONAL([CROSS_COMPILING],[test "$cross_compiling" = yes])
 AM_CONDITIONAL([FUZZING],[test "$enable_fuzzing" = yes])

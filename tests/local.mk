@@ -50,4 +50,4 @@ include tests/fuzz/local.mk
 include tests/oracle/local.mk
 include tests/bench/local.mk
 include tests/ettr/local.mk
-dist_check_SCRIPTS += tests/arrows.sh tests/test_tap.sh tests/test_check.sh tests/test_quick_build.sh tests/test_install_deps.sh
+dist_check_SCRIPTS += tests/arrows.sh tests/test_tap.sh tests/test_check.sh tests/test_quick_build.sh tests/test_configure.sh tests/test_install_deps.sh

@@ -34,4 +34,5 @@ jobs:
             ~/.cache/waferd/releases
           key: builds-${{ github.sha }}
           restore-keys: builds-
+      - run: scripts/install-deps gcc && echo "$(scripts/install-deps --cache)/gcc/commands" >>"$GITHUB_PATH"
       - run: .ci/run

@@ -21,7 +21,11 @@ jobs:
       # The mirrors have the sources of current versions only.
       - run: apt-get update && apt-get upgrade -y && apt-get install -y --no-install-recommends ca-certificates git python3-pip
       - uses: actions/checkout@v5
-      - run: scripts/install-deps build chart packages
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: scripts/install-deps build gcc chart packages && echo "$(scripts/install-deps --cache)/gcc/commands" >>"$GITHUB_PATH"
       - run: scripts/release "${GITHUB_REF_NAME#v}" release
       - uses: actions/upload-artifact@v4
         with:

@@ -28,7 +28,7 @@ def compile_device(cache):
         headers = [f"-I{TORCH}/include", f"-I{sys.base_prefix}/include"]
         libraries = [f"-L{TORCH}/lib", f"-Wl,-rpath,{TORCH}/lib:{sys.base_prefix}/lib", "-ltorch_cpu", "-lc10"]
         draft = cache / "draft.so"
-        subprocess.run(["g++", "-std=c++20", "-shared", "-fPIC", source, "-o", draft, *headers, *libraries], check=True)
+        subprocess.run(["g++", "-std=c++23", "-shared", "-fPIC", source, "-o", draft, *headers, *libraries], check=True)
         draft.rename(target)
     return target
 

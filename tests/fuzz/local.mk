@@ -1,4 +1,4 @@
-# tests/fuzz — libFuzzer targets (./configure CC=clang --enable-fuzzing); run one with its seeds:
+# tests/fuzz — libFuzzer targets (./configure CC=clang-22 --enable-fuzzing); run one with its seeds:
 # tests/fuzz/fuzz_bind -max_total_time=60 CORPUS $(top_srcdir)/tests/fuzz/corpus/bind
 fuzz_programs = tests/fuzz/fuzz_bind tests/fuzz/fuzz_frame tests/fuzz/fuzz_record \
   tests/fuzz/fuzz_import tests/fuzz/fuzz_program tests/fuzz/fuzz_trace tests/fuzz/fuzz_baseline \

@@ -15,7 +15,7 @@ none_of() { tee "$folder/out" | { ! grep -q .; }; }
 mkdir include && for name in systemd protobuf-c jansson.h jansson_config.h csv.h; do ln -s "/usr/include/$name" include; done
 includes=$(for each in common controller agent tools ..; do echo "-I$top_srcdir/daemon/$each"; done)
 paths=$(for each in PKGDATADIR SYSCONFDIR BINDIR SBINDIR HELPERDIR; do echo "-D$each=\"/\""; done)
-echo "$sources" | grep '\.c$' | xargs cc -fsyntax-only -std=gnu17 -D_GNU_SOURCE $paths $includes \
+echo "$sources" | grep '\.c$' | xargs cc -fsyntax-only -std=gnu23 -D_GNU_SOURCE $paths $includes \
     -I"$top_builddir" -I"$top_builddir/proto" --sysroot="$oldest/x86_64-conda-linux-gnu/sysroot" -isystem "$oldest/include" \
     -isystem include -Werror=implicit-function-declaration -Werror=incompatible-pointer-types -Werror=int-conversion 2>"$folder/err"
 ok 'it compiles against glibc 2.34, Linux 5.14 and the oldest curl, OpenSSL, SQLite, libmicrohttpd, libsodium, libyaml and zlib'

@@ -82,7 +82,7 @@ static struct job_plan plan_of(const char *pool, const char *job)
     Wafer__Batch script = WAFER__BATCH__INIT;
     Wafer__RetrySpec retry = WAFER__RETRY_SPEC__INIT;
     Wafer__CheckpointSpec checkpoint = WAFER__CHECKPOINT_SPEC__INIT;
-    __typeof__(*program.snapshot) snapshot = { .bytes = 1 };
+    typeof(*program.snapshot) snapshot = { .bytes = 1 };
     const struct hosted_attempt attempt = {
         .spec = has(pool, "personal") ? &spec : NULL,
         .program = has(pool, "personal") ? &program : NULL,

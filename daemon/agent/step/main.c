@@ -38,7 +38,7 @@ static int attach(char **command)
     return signals_exit_like(task_serve(&wire, command, NULL));
 }
 
-static _Noreturn void execute_in_image(char **words, bool uses_cmd)
+[[noreturn]] static void execute_in_image(char **words, bool uses_cmd)
 {
     const struct strings command = entrypoint_command(enter_job(), words, uses_cmd);
     bool uses_entrypoint = command.items[0] != words[0];

@@ -19,8 +19,8 @@ enum {
     FULL_BYTES = CONTENT_RECORD_BYTES + CONTENT_RECORD_OVERHEAD,
     SEGMENT_BYTES_MAX = ENVELOPE_BYTES + VAULT_LOG_SEGMENT_BYTES * (1 + CONTENT_RECORD_OVERHEAD),
 };
-_Static_assert(MESSAGE_AT + STREAM(ABYTES) == CONTENT_RECORD_OVERHEAD,
-               "records are a stored format");
+static_assert(MESSAGE_AT + STREAM(ABYTES) == CONTENT_RECORD_OVERHEAD,
+              "records are a stored format");
 
 struct content content_of_shard(struct vault *vault, const struct vault_place *place,
                                 uint32_t index)

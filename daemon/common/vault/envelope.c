@@ -16,7 +16,7 @@ struct envelope {
     uint8_t wrapped[KEYRING_KEY_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES];
     struct digest checksum;
 };
-_Static_assert(sizeof(struct envelope) == ENVELOPE_BYTES, "the header is a stored format");
+static_assert(sizeof(struct envelope) == ENVELOPE_BYTES, "the header is a stored format");
 
 int envelope_detect(int fd)
 {

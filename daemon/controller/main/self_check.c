@@ -123,7 +123,7 @@ static const struct test {
       "check etcd's quorum, 'etcdctl alarm list', and that the controller's user can read the "
       "certificate and key" },
 };
-_Static_assert(ELEMENTS(tests) <= STANDBY_CHECKS_MAX, "a standby publishes every test");
+static_assert(ELEMENTS(tests) <= STANDBY_CHECKS_MAX, "a standby publishes every test");
 
 static void add_finding(Wafer__Doctor *doctor, const char *name, int r, const struct diag *diag,
                         const char *remedy)

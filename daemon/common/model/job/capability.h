@@ -19,7 +19,7 @@ enum capability {
     CAPABILITY_RELEASE, /* neither the agent nor the controller is too old for the other */
     CAPABILITY_COUNT,
 };
-_Static_assert(CAPABILITY_COUNT < 64, "a set of capabilities has 64 bits");
+static_assert(CAPABILITY_COUNT < 64, "a set of capabilities has 64 bits");
 
 #define CAPABILITY_BIT(capability) (UINT64_C(1) << (capability))
 

@@ -21,7 +21,7 @@
 
 #define AEAD(name) crypto_aead_xchacha20poly1305_ietf_##name
 enum { BLOCK_BYTES = 256 << 10, ANSWER_MS = 5000 };
-_Static_assert(AEAD(ABYTES) + AEAD(NPUBBYTES) == DIRECT_SEAL_BYTES, "a stored format");
+static_assert(AEAD(ABYTES) + AEAD(NPUBBYTES) == DIRECT_SEAL_BYTES, "a stored format");
 
 static void access_freep(Wafer__PieceAccess **access)
 {

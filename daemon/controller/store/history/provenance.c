@@ -225,7 +225,7 @@ static int add_run(struct store *store, const Wafer__Job *job, Wafer__Provenance
 int store_provenance(struct store *store, const struct core *core, const Wafer__Job *job,
                      Wafer__Provenance **ret, Wafer__JobSpec **ret_spec, struct diag *diag)
 {
-    static __typeof__(add_run) *const parts[] = { add_placements, add_outputs, add_run };
+    static typeof(add_run) *const parts[] = { add_placements, add_outputs, add_run };
     Wafer__Provenance *provenance = NEW(Wafer__Provenance);
     Wafer__JobSpec *spec = NULL;
 
