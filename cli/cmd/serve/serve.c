@@ -619,7 +619,7 @@ static int read_service_flags(const struct command *command, Wafer__ServiceUpReq
     body->standby = (uint32_t)standby;
     body->slots = (uint32_t)slots;
     body->per_user = (uint32_t)per_user;
-    body->has_per_user = true; /* else a controller of the previous release keeps the limit */
+    body->has_per_user = per_user > 0;
     if (command_has(command, FLAG_MODEL))
         body->model = (char *)command->values[FLAG_MODEL];
     return 0;
@@ -635,6 +635,7 @@ static int send_up(const struct command *command, Wafer__ServiceUpRequest *body,
 
     request.body_case = WAFER__REQUEST__BODY_SERVICE_UP;
     request.service_up = body;
+    body->has_per_user = true; /* else a controller of the previous release keeps the limit */
     int exit = connection_open(command, &connection);
     if (!exit)
         exit = connection_call(connection, &request, SERVICES | BIT(WAFER__RESPONSE__BODY_JOB),
