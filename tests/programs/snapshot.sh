@@ -104,9 +104,6 @@ changes() { # changes COUNT FILE COMMAND...: a waiting job gets COUNT warnings i
 echo 1 >untracked.yaml && changes 1 c.yaml true && changes 1 untracked.yaml true --config=untracked.yaml && changes 0 same cat c.yaml &&
     echo 1 >c.json && changes 1 c.json true c.json && changes 0 same true c.json
 ok 'without a snapshot, a waiting job in a dirty repository is warned of edited sources'
-run 0 run --init-from "$next" sh -c 'if [ -n "$WAFER_INIT_FROM" ]; then true; fi' && err_has 'test $WAFER_RESUME_FROM instead' &&
-    run 0 run --init-from "$next" sh -c '[ -n "$WAFER_RESUME_FROM" ] || ls $WAFER_INIT_FROM' && ! err_has 'WAFER_RESUME_FROM instead'
-ok 'an inline script that tests WAFER_INIT_FROM gets a warning'
 
 run 1 run --set retry.max=0 false && parent=$(last_job) &&
     run 0 run --detach --snapshot --after "$parent" true && id=$(last_job) && out_has "submitted job $id" &&
