@@ -6,7 +6,7 @@ release=$("$(dirname "$0")/build_releases.sh" --first)
 
 version=$("$current/waferd" --version | cut -d ' ' -f 2)
 doctor_says() { "$current/wafer" doctor --config "$folder/site.yaml" >"$folder/out" 2>&1; same $? 1 && out_has "$1"; }
-last_event() { wafer -o json events | jq '.items[-1].sequence'; }
+last_event() { wafer -o json events | jq -e '.items[-1].sequence'; }
 each_is_refused() { # MESSAGE
     for words in "submit $folder/job.yaml" 'run true' 'run --gpus 1 true' "cancel $first" 'queue stop wafer' ls "logs $first" version; do
         # shellcheck disable=SC2086 # several words
