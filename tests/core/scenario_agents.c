@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "batch/retry_terms.h"
-#include "core/attempt/attempts.h"
+#include "core/attempt/retries.h"
 #include "model/job/capability.h"
 #include "model/attempt_files.h"
 #include "scenario_inside.h"
@@ -384,7 +384,7 @@ static void check_agents_verdict(struct scenario *scenario, const Wafer__Attempt
         return;
     const Wafer__AttemptEnd *end = attempt_end_translate(reported, &storage);
     const Wafer__RetryTerms terms =
-        attempt_retry_terms(scenario->core, core_job(scenario->core, end->job));
+        retries_terms_for_agent(scenario->core, core_job(scenario->core, end->job));
     const char *found = names[retry_judge(&terms, end, exit_has_progress(end->exit))];
     ck_assert_msg(strcmp(found, expected) == 0, "job %d: agent=%s", (int)end->job, found);
 }

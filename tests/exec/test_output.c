@@ -195,7 +195,7 @@ START_TEST(only_certain_readings_stop_a_job)
         progress_read(&progress, 0, stories[_i].lines[i], output.printed_us);
         alerts_on_progress(&progress, &output);
         Wafer__RestartForecast forecast =
-            restart_forecast(spec.program, &(struct restart_facts){ .has_retry = true });
+            restart_forecast(spec.program, &(struct restart_facts){ .point = POINT_NONE });
         if (alerts_find_restart(&progress, &output))
             alerts_warn_of_restart(&progress, &forecast, &output);
     }

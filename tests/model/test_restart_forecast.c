@@ -6,7 +6,9 @@
 #include "base/memory.h"
 #include "tap.h"
 
-#define SAVED .has_retry = true, .has_directory = true, .step = 20
+#define SAVED .has_directory = true, .step = 20
+
+static const Wafer__RetryTerms no_retry = { .has_max = true, .has_system_max = true };
 
 static const struct {
     const char *resume_args;
@@ -14,14 +16,12 @@ static const struct {
     const char *text;
 } rows[] = {
     { NULL,
-      { .has_retry = true, .has_directory = true },
+      { .has_directory = true },
       "starts from the beginning, unless the program finds a save by itself (no save in out yet)" },
     { "${WAFER_RESUME_FROM}",
       { SAVED, .point = POINT_KNOWN },
       "the program is given the save of step 20" },
-    { "${WAFER_RESUME_FROM}",
-      { .has_retry = true, .point = POINT_KNOWN },
-      "the program is given its newest save" },
+    { "${WAFER_RESUME_FROM}", { .point = POINT_KNOWN }, "the program is given its newest save" },
     { "--continue",
       { SAVED, .point = POINT_KNOWN },
       "the program must find the save of step 20 (the command gets its --resume-args, but no "
@@ -32,7 +32,9 @@ static const struct {
       { SAVED, .point = POINT_KNOWN, .adapter = ADAPTER_ACTIVE, .adapter_has_save = true,
         .has_ignored_save = true },
       "resumes from step 20" },
-    { NULL, { .point = POINT_OF_LOOP }, "does not start again automatically (no retry is left)" },
+    { NULL,
+      { .point = POINT_OF_LOOP, .terms = &no_retry },
+      "does not start again automatically (no retry is left)" },
 };
 
 START_TEST(the_facts_give_one_sentence)

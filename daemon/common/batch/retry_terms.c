@@ -1,24 +1,8 @@
 #include "batch/retry_terms.h"
 
-#include "base/duration.h"
 #include "model/message.h"
 
 #define SETBACK_BIT(name) (1U << WAFER__PROGRAM_EXIT__SETBACK__##name)
-
-#define IMMEDIATE_US (5 * MINUTE_US)
-
-enum { KILL_SIGNAL = 9 }; /* it comes from outside, so no file is to blame */
-
-uint32_t retry_count_failure(uint32_t failures, bool counts_all, bool has_saved)
-{
-    return has_saved && !counts_all ? 0 : failures + 1;
-}
-
-bool cause_is_completion(Wafer__Cause cause)
-{
-    return cause == WAFER__CAUSE__FINISHED || cause == WAFER__CAUSE__STOP_METRIC ||
-           cause == WAFER__CAUSE__STOP_STALLED;
-}
 
 bool exit_may_be_setback(const Wafer__ProgramExit *exit)
 {
@@ -32,71 +16,62 @@ bool exit_may_be_setback(const Wafer__ProgramExit *exit)
     return lacks_image || lacks_files || failed_restart || has_own_rule;
 }
 
-/* A full vault may free space for a retry. A guessed step does not count: without a save, a retry
- * would train again and overwrite the outputs. */
-bool exit_is_early_error(const Wafer__ProgramExit *exit)
+/* Slurm's report of a lack of memory may replace the exit, and the controller then decides anew. A
+ * job that has just moved may go back to its own pool. */
+static bool is_certain_failure(const Wafer__RetryTerms *terms, const struct attempt_facts *facts,
+                               struct restart_decision decision)
 {
-    bool may_resume = exit->saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING;
-    bool has_stepped = exit->stepped && !exit->guessed;
+    const Wafer__ProgramExit *exit = facts->exit;
+    bool rests_on_exit = decision.is_counted && decision.reason != REASON_RETRY_LIMIT;
+    bool goes_back = terms->may_go_back && !facts->has_saved &&
+                     failure_is_immediate(facts->cause, exit, facts->ran_us);
 
-    return exit->has_code && !exit->filled_vault_disk && !may_resume && !has_stepped;
+    if (decision.is_counted && terms->may_fall_back)
+        return false;
+    return !goes_back && !(rests_on_exit && exit->out_of_memory);
 }
 
-bool exit_may_be_load_failure(const Wafer__ProgramExit *exit, int signal)
+/* Only the controller chooses an older save, or waits for longer than Slurm's requeue does. */
+static bool is_plain_retry(const Wafer__RetryTerms *terms, struct restart_decision decision)
 {
-    return exit->has_stepped && !exit->stepped && !exit->not_started && signal != KILL_SIGNAL;
-}
+    bool may_need_older_save = decision.is_load_failure && !terms->has_no_save;
+    bool must_back_off = terms->has_prompt_max && decision.failures > terms->prompt_max;
 
-bool failure_is_immediate(Wafer__Cause cause, const Wafer__ProgramExit *exit, int64_t ran_us)
-{
-    return cause == WAFER__CAUSE__PROGRAM && !(exit && exit->stepped) && ran_us <= IMMEDIATE_US;
-}
-
-/* Slurm's report of a lack of memory may replace the exit, and the job is then retried. */
-static enum retry_verdict judge_program(const Wafer__RetryTerms *terms,
-                                        const Wafer__AttemptEnd *end, bool has_saved)
-{
-    const Wafer__ProgramExit *exit = end->exit;
-    uint32_t failures = retry_count_failure(terms->failures, terms->counts_all, has_saved);
-    bool failed_early = terms->is_first_try && !has_saved && exit_is_early_error(exit);
-    bool may_have_failed_load = !has_saved && exit_may_be_load_failure(exit, end->signal);
-    bool has_extra_tries = may_have_failed_load || terms->extra_tries == RETRY_TRIES_OPEN;
-    uint64_t allowed = (uint64_t)terms->max + (has_extra_tries ? terms->extra_tries : 0);
-
-    if (failures > allowed || (failed_early && !exit->out_of_memory))
-        return terms->may_fall_back ? RETRY_UNDECIDED : RETRY_JOB_FAILS;
-    bool may_be_last = failures > terms->max || failed_early || (!has_saved && exit->over_limit);
-    bool may_need_older_save = may_have_failed_load && !terms->has_no_save;
-    bool must_back_off = terms->has_prompt_max && failures > terms->prompt_max;
-    return may_be_last || may_need_older_save || must_back_off ? RETRY_UNDECIDED : RETRY_IN_PLACE;
-}
-
-static enum retry_verdict judge_end(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
-                                    bool has_saved)
-{
-    bool has_started = end->exit && !end->exit->not_started;
-
-    if (cause_is_completion(end->cause))
-        return RETRY_JOB_SUCCEEDS;
-    if (!terms || !end->started || end->spool_error)
-        return RETRY_UNDECIDED;
-    if (exit_may_be_setback(end->exit) || (terms->has_just_moved && !has_started))
-        return RETRY_UNDECIDED;
-    if ((unsigned)end->cause < 64 && terms->fatal_causes >> end->cause & 1)
-        return RETRY_JOB_FAILS;
-    if (end->cause != WAFER__CAUSE__PROGRAM || !has_started || !terms->has_max)
-        return RETRY_UNDECIDED;
-    return judge_program(terms, end, has_saved);
+    return decision.failures <= terms->max && !may_need_older_save && !must_back_off;
 }
 
 enum retry_verdict retry_judge(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
                                bool has_saved)
 {
-    enum retry_verdict verdict = judge_end(terms, end, has_saved);
-    bool goes_back = verdict == RETRY_JOB_FAILS && terms->may_go_back && !has_saved &&
-                     failure_is_immediate(end->cause, end->exit, end->time_us - end->started_us);
+    bool has_run = end->exit && !end->exit->not_started;
 
-    return goes_back ? RETRY_UNDECIDED : verdict;
+    if (cause_is_completion(end->cause))
+        return RETRY_JOB_SUCCEEDS;
+    if (!terms || !end->started || end->spool_error || exit_may_be_setback(end->exit) ||
+        (terms->has_just_moved && !has_run))
+        return RETRY_UNDECIDED;
+    const struct attempt_facts facts = {
+        .cause = end->cause,
+        .exit = end->exit,
+        .signal = end->signal,
+        .ran_us = end->time_us - end->started_us,
+        .is_program = true,
+        .has_started = true,
+        .is_final = cause_is_among(end->cause, terms->fatal_causes),
+        .has_saved = has_saved,
+        .may_have_saved = terms->extra_tries == RETRY_TRIES_OPEN,
+        .has_no_save = terms->has_no_save,
+    };
+    if (!facts.is_final && (end->cause != WAFER__CAUSE__PROGRAM || !has_run))
+        return RETRY_UNDECIDED;
+    struct restart_decision decision = restart_decide(terms, &facts);
+    if (decision.is_counted && decision.reason != REASON_RETRY_LIMIT && !has_saved &&
+        end->exit->over_limit)
+        return RETRY_UNDECIDED; /* terms of the previous release lack needs_save */
+    if (decision.action == RESTART_END || decision.action == RESTART_FAIL)
+        return is_certain_failure(terms, &facts, decision) ? RETRY_JOB_FAILS : RETRY_UNDECIDED;
+    return decision.action == RESTART_RETRY && is_plain_retry(terms, decision) ? RETRY_IN_PLACE
+                                                                               : RETRY_UNDECIDED;
 }
 
 Wafer__RetryTerms retry_terms_after(Wafer__RetryTerms terms, bool has_failed, bool has_saved)

@@ -63,6 +63,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/job/list_filter.c daemon/common/model/job/list_filter.h \
   daemon/common/model/job/outputs.c daemon/common/model/job/outputs.h \
   daemon/common/model/job/program.c daemon/common/model/job/program.h \
+  daemon/common/model/job/restart_rule.c daemon/common/model/job/restart_rule.h \
   daemon/common/model/job/transformer.c daemon/common/model/job/transformer.h \
   daemon/common/model/pilot/pilot.c daemon/common/model/pilot/pilot.h \
   daemon/common/model/pilot/pilot_check.c \

@@ -14,6 +14,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/attempt/late.c daemon/controller/core/attempt/late.h \
   daemon/controller/core/attempt/program_reports.c daemon/controller/core/attempt/program_reports.h \
   daemon/controller/core/attempt/restarts.c daemon/controller/core/attempt/restarts.h \
+  daemon/controller/core/attempt/retries.c daemon/controller/core/attempt/retries.h \
   daemon/controller/core/attempt/setbacks.c daemon/controller/core/attempt/setbacks.h \
   daemon/controller/core/attempt/start_failures.c daemon/controller/core/attempt/start_failures.h \
   daemon/controller/core/attempt/storing.c daemon/controller/core/attempt/storing.h \

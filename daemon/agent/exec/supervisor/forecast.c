@@ -35,6 +35,7 @@ void forecast_note_start(struct supervisor *self)
         .step = self->progress.resume_step,
         .has_directory = attempt->output_dir || attempt->link || attempt->spec->program->snapshot,
         .has_patterns = self->job_files.saves.format.globs.count > 0,
+        .terms = attempt->launch->start->retry,
     };
     set_path(self, text_copy(self->resumption.path));
     self->forecast.must_decide = true;
@@ -54,7 +55,7 @@ void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *
                                          : checkpoint->report->step;
     facts->is_outdated = false;
     set_path(self, tree_path(&self->job_files.tree, save->path));
-    self->forecast.has_progress |= !state->repeats;
+    facts->has_saved |= !state->repeats;
     self->forecast.must_decide = self->forecast.has_new_point = true;
 }
 
@@ -142,7 +143,6 @@ static void read_files(struct supervisor *self)
 static void read_attempt(struct supervisor *self)
 {
     const struct progress *progress = &self->progress;
-    Wafer__StartJob__CrashRetry retry = self->attempt->launch->start->crash_retry;
     struct restart_facts *facts = &self->forecast.facts;
     bool has_begun = self->trainer.training.has_loaded;
     bool has_restarted = progress->resume_step && progress_has_restarted(progress);
@@ -155,9 +155,6 @@ static void read_attempt(struct supervisor *self)
     update(self, &facts->has_ignored_save, has_restarted && !progress->counts_in_epochs);
     update(self, &facts->has_continued,
            progress->resume_step && progress->first_step >= progress->resume_step);
-    update(self, &facts->has_retry,
-           retry == WAFER__START_JOB__CRASH_RETRY__ALWAYS ||
-               (retry == WAFER__START_JOB__CRASH_RETRY__AFTER_SAVE && self->forecast.has_progress));
 }
 
 Wafer__RestartForecast forecast_of_start(const struct supervisor *self)
@@ -167,7 +164,7 @@ Wafer__RestartForecast forecast_of_start(const struct supervisor *self)
     facts.point = resumption_point(&self->resumption);
     facts.adapter = adapter_state_of(self);
     facts.adapter_has_save = facts.has_ignored_save = facts.is_in_doubt = false;
-    facts.has_retry = true;
+    facts.terms = NULL;
     return restart_forecast(self->attempt->spec->program, &facts);
 }
 

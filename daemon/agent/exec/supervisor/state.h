@@ -188,7 +188,6 @@ struct supervisor {
         bool must_decide;              /* a fact has changed */
         bool has_new_point;            /* `facts.is_in_doubt` is about an earlier one */
         char *path;                    /* of the resume point, for the log; or NULL */
-        bool has_progress;             /* the controller has accepted a save that earns a retry */
     } forecast;
     bool is_provisional; /* the agent has a ProvisionalEnd */
     struct result result;

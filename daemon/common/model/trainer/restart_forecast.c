@@ -119,13 +119,28 @@ static Wafer__RestartForecast__Reason why_not_given(const Wafer__Program *progra
     return awaits_loop(program, facts) ? REASON(NO_LOOP) : REASON(NO_RESUME_OPTION);
 }
 
+/* Whether the job would start again if the attempt ended now with this cause. */
+static bool would_restart(const struct restart_facts *facts, Wafer__Cause cause)
+{
+    if (!facts->terms)
+        return true;
+    const struct attempt_facts end = {
+        .cause = cause,
+        .is_program = true,
+        .has_started = true,
+        .is_final = cause_is_among(cause, facts->terms->fatal_causes),
+        .has_saved = facts->has_saved,
+    };
+    return restart_is_automatic(restart_decide(facts->terms, &end));
+}
+
 Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
                                         const struct restart_facts *facts)
 {
     bool is_adapted = adapter_chooses(program, facts);
     bool is_given = resuming_gives_save(program);
 
-    if (!facts->has_retry)
+    if (!would_restart(facts, WAFER__CAUSE__SYSTEM_FAILED))
         return answer(OUTCOME(NO_RESTART), REASON(NO_RETRY), 0);
     if (facts->point == POINT_NONE || (is_adapted && !facts->adapter_has_save))
         return answer(OUTCOME(FROM_BEGINNING), why_no_save(program, facts), 0);

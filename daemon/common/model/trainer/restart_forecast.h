@@ -6,6 +6,7 @@
 #ifndef WAFERD_MODEL_TRAINER_RESTART_FORECAST_H
 #define WAFERD_MODEL_TRAINER_RESTART_FORECAST_H
 
+#include "model/job/restart_rule.h"
 #include "model/trainer/resuming.h"
 #include "view.pb-c.h"
 
@@ -28,7 +29,8 @@ struct restart_facts {
     bool has_foreign_saves; /* the job's framework does not know them */
     bool has_ignored_save;  /* this attempt had a save, and counts from the beginning */
     bool has_continued;     /* this attempt had a save, and continues from its step */
-    bool has_retry;
+    bool has_saved;         /* this attempt has a new save */
+    const Wafer__RetryTerms *terms; /* NULL: no limit is known */
 };
 
 /* The result has no text. `program` is the one that runs in the current pool. */

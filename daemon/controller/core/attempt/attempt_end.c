@@ -6,7 +6,6 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
-#include "batch/retry_terms.h"
 #include "batch/time_limit.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
@@ -23,6 +22,8 @@
 #include "core/fallback/projection.h"
 #include "core/job/redate.h"
 #include "core/checkpoint/retention.h"
+#include "core/attempt/restarts.h"
+#include "core/attempt/retries.h"
 #include "core/attempt/setbacks.h"
 #include "core/slurm/slurm_requeue.h"
 #include "core/attempt/storing.h"
@@ -33,8 +34,6 @@
 #include "model/given_up.h"
 #include "model/message.h"
 #include "model/trainer/framework.h"
-
-enum { OLDER_SAVES = 2 }; /* that a program is given once its retries are used up */
 
 /* A backup may have failed. In Slurm, an attempt may also end without the controller and without a
  * report, and leave its last save on the cluster. */
@@ -326,125 +325,6 @@ void attempt_judge(struct core *core, struct job *job)
                        NULL);
 }
 
-/* Whether every earlier attempt was repeated for a fault that was not the program's. */
-static bool is_first_try(const struct job *job, uint32_t attempt)
-{
-    const Wafer__UsedState *used = job_used(&job->state);
-
-    return attempt == 1U + (used->suspect != NULL) + sharing_runs_alone(job) + used->failed_starts +
-                          setbacks_count_added_variables(used->past_setbacks);
-}
-
-static bool has_no_save(const struct job *job)
-{
-    return !job->state.resume_step && !checkpoint_has_progress(job);
-}
-
-/* A program that exits with an error before its first step most likely has a mistake in its command
- * or code. It is retried only if the job asks for that. */
-static bool failed_at_start_up(const struct core *core, const struct job *job,
-                               const Wafer__OutcomeState *outcome)
-{
-    const Wafer__ProgramExit *exit = outcome->exit;
-
-    if (!exit || job->spec->message->retry || exit_has_progress(exit))
-        return false;
-    if (exit->setback == WAFER__PROGRAM_EXIT__SETBACK__TRAINING_RAISED) /* another has finished */
-        return false;
-    if (exit->filled_vault_disk) /* the vault may free space for the retry */
-        return false;
-    if (exit->over_limit) /* it would only reach the limit again */
-        return !checkpoint_advances(job);
-    if (!exit_is_early_error(exit) || !is_first_try(job, job->state.attempt))
-        return false;
-    return exit->has_stepped ? has_no_save(job) : outcome->step == 0;
-}
-
-static bool may_have_trained(const struct job *job, const Wafer__ProgramExit *exit)
-{
-    return (exit && exit->stepped) || exit_has_progress(exit) ||
-           checkpoint_advances(job) || checkpoint_may_advance(job);
-}
-
-/* Count a restart that failed before its first step. Once these exceed the retries, the
- * supervisor tries older saves. Returns true if this attempt was one. */
-static bool count_load_failure(const struct job *job, Wafer__JobState *next, Wafer__Cause cause)
-{
-    const Wafer__ProgramExit *exit = next->outcome->exit;
-
-    if (may_have_trained(job, exit)) {
-        UNSET(next->used, load_failures);
-        return false;
-    }
-    if (cause != WAFER__CAUSE__PROGRAM || !exit ||
-        !exit_may_be_load_failure(exit, next->outcome->signal) ||
-        (!job->state.resume_step && job->state.attempt == 1))
-        return false;
-    SET(next->used, load_failures, next->used->load_failures + 1);
-    return true;
-}
-
-static uint32_t tries_with_older_saves(const struct job *job, uint32_t retries)
-{
-    const Wafer__RetrySpec *retry = job->spec->message->retry;
-
-    return retries > 0 && !(retry && retry->has_max) ? OLDER_SAVES : 0;
-}
-
-uint32_t attempt_extra_tries(const struct job *job, uint32_t retries)
-{
-    return job->state.resume_step > 0 ? tries_with_older_saves(job, retries) : 0;
-}
-
-Wafer__RetryTerms attempt_retry_terms(const struct core *core, const struct job *job)
-{
-    const struct recovery_rule *rule = recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM);
-    const Wafer__JobSpec *spec = job->spec->message;
-    Wafer__RetryTerms terms = WAFER__RETRY_TERMS__INIT;
-    bool has_progress = checkpoint_advances(job);
-
-    SET(&terms, failures, job->state.failures);
-    if (rule->action != RECOVERY_HOLD && attempt_final_state(core, job, WAFER__CAUSE__PROGRAM) < 0)
-        SET(&terms, max, recovery_max(rule, &job->spec->terms));
-    SET(&terms, counts_all, job->spec->terms.retry_counts_all);
-    SET(&terms, extra_tries,
-        has_progress && !terms.counts_all ? RETRY_TRIES_OPEN
-                                          : tries_with_older_saves(job, terms.max));
-    SET(&terms, is_first_try,
-        !spec->retry && is_first_try(job, attempt_number(job)) && has_no_save(job));
-    SET(&terms, has_no_save, has_no_save(job));
-    SET(&terms, may_fall_back, spec->fallback && !job_is_in_fallback(job));
-    SET(&terms, has_just_moved, job_used(&job->state)->left_pool != NULL);
-    if (move_is_on_trial(core, job, job_used(&job->state)))
-        SET(&terms, may_go_back, true);
-    for (unsigned i = 0; i < wafer__cause__descriptor.n_values; i++) {
-        Wafer__Cause cause = (Wafer__Cause)wafer__cause__descriptor.values[i].value;
-        int final = (unsigned)cause < 64 ? attempt_final_state(core, job, cause) : -1;
-        bool moves = cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR && terms.may_fall_back;
-        if (final >= 0 && final != WAFER__JOB__STATE__SUCCEEDED && !moves)
-            SET(&terms, fatal_causes, terms.fatal_causes | UINT64_C(1) << cause);
-    }
-    slurm_requeue_limit_retries(rule, job, &terms);
-    return terms;
-}
-
-Wafer__StartJob__CrashRetry attempt_crash_retry(const struct core *core, const struct job *job)
-{
-    const struct recovery_rule *rule = recovery_rule(&core->recovery, WAFER__CAUSE__SYSTEM_FAILED);
-    const struct job_terms *terms = &job->spec->terms;
-    uint32_t failures = job->state.failures, max = recovery_max(rule, terms);
-
-    if (rule->action == RECOVERY_HOLD ||
-        attempt_final_state(core, job, WAFER__CAUSE__SYSTEM_FAILED) >= 0)
-        return WAFER__START_JOB__CRASH_RETRY__NEVER;
-    if (retry_count_failure(failures, terms->retry_counts_all, false) <= max ||
-        fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT))
-        return WAFER__START_JOB__CRASH_RETRY__ALWAYS;
-    return retry_count_failure(failures, terms->retry_counts_all, true) <= max
-               ? WAFER__START_JOB__CRASH_RETRY__AFTER_SAVE
-               : WAFER__START_JOB__CRASH_RETRY__NEVER;
-}
-
 /* End the job as FAILED, unless its system or its last move may be to blame. */
 static void fail(struct core *core, const struct job *job, Wafer__JobState *next, const char *text,
                  Wafer__AttemptState *attempt)
@@ -463,77 +343,10 @@ void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *
                      const char *text, Wafer__AttemptState *attempt)
 {
     next->state = WAFER__JOB__STATE__PENDING;
-    if (may_have_trained(job, next->outcome->exit))
+    if (retries_may_have_trained(job, next->outcome->exit))
         UNSET(next->used, load_failures);
     if (next->has_not_before_us)
         SET(attempt, not_before_us, next->not_before_us);
-    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
-}
-
-/* Retry the job, move it to its fallback pool, or hold it. A program that has used up its retries
- * fails instead of being held, so that its submitter and its dependants get an outcome. */
-static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
-                       Wafer__Cause cause, enum setback setback, bool started, const char *text,
-                       Wafer__AttemptState *attempt)
-{
-    const struct job_terms *terms = &job->spec->terms;
-    const struct recovery_rule *rule = recovery_rule(&core->recovery, cause);
-    const struct launch_rule *launch = &core->recovery.launch;
-    uint32_t tries = 0, max = started ? recovery_max(rule, terms) : launch->max;
-    bool progressed = checkpoint_advances(job) ||
-                      exit_has_progress(next->outcome->exit) || replica_was_ready(core, job);
-    bool is_held = rule->action == RECOVERY_HOLD;
-
-    next->state = WAFER__JOB__STATE__PENDING;
-    if (cause == WAFER__CAUSE__REQUEUED) {
-        UNSET(next, failures);
-    } else if (!started) {
-        /* A refused launch is no attempt: it has a count and a wait of its own. */
-        tries = next->launch_refusals + 1;
-        SET(next, launch_refusals, tries);
-    } else {
-        tries = retry_count_failure(next->failures, terms->retry_counts_all, progressed);
-        SET(next, failures, tries);
-    }
-    if (!move_is_on_trial(core, job, next->used) && count_load_failure(job, next, cause))
-        max += attempt_extra_tries(job, max);
-    /* Whether it got on is not known before the verdict on what it has saved. */
-    bool is_open = started && !terms->retry_counts_all && checkpoint_may_advance(job);
-    bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;
-    bool is_over =
-        setback_ends_retries(setback) ||
-        ((tries > max || (program_failed && failed_at_start_up(core, job, next->outcome))) &&
-         !is_open);
-    bool retries_at_once = program_failed && tries == 1 && !rule->backoff_first_us &&
-                           next->outcome->step > job->state.resume_step;
-    if ((is_over || is_held) && move_undo(core, job, next, text, attempt))
-        return;
-    const struct pool *other =
-        is_over && !is_held ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) : NULL;
-    if (other) {
-        attempt_fall_back(core, job, next, other, LEAVES_FOR_FAILURE, text, attempt);
-        return;
-    }
-    if (is_over && program_failed && !is_held) {
-        fail(core, job, next, text, attempt);
-        return;
-    }
-    if (is_over || is_held) {
-        hold_for_limit(next, started || cause != WAFER__CAUSE__LAUNCH_REFUSED
-                                 ? WAFER__CAUSE__RETRY_LIMIT
-                                 : cause);
-    } else if (tries > max) {
-        SET(next->outcome, last_try, true); /* attempt_judge() has the last word */
-    } else if (tries && !retries_at_once) {
-        int64_t wait_us = started ? recovery_wait_us(rule, terms, cause, tries)
-                                  : launch_wait_us(launch, cause, tries);
-        if (wait_us)
-            SET(next, not_before_us, later_us(attempt->ended_us, wait_us));
-    }
-    if (next->has_not_before_us)
-        SET(attempt, not_before_us, next->not_before_us);
-    if (next->state == WAFER__JOB__STATE__HELD)
-        SET(attempt, held, true);
     attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
 }
 
@@ -701,6 +514,9 @@ struct end {
     char *text;            /* the detail that users see, or NULL */
     int final;             /* the job's final state; negative if the job may run again */
     enum setback setback;
+    bool was_crowded; /* it ran out of memory on a shared GPU */
+    struct attempt_facts facts;
+    struct restart_decision decision;
     struct attempt_description *over; /* the ended attempt, for its record */
 
     /* The job's next state, and the storage that it points to. */
@@ -791,26 +607,6 @@ static void judge_drill(struct core *core, struct job *job, struct end *end)
         fallback_drill_passed(core, job, end->text);
 }
 
-/* Whether a preempted script with --no-requeue would run again from its beginning. As in Slurm, it
- * must not. A script with a save that Waferd knows continues from that save. */
-static bool forbids_rerun(const struct job *job, const struct end *end)
-{
-    const Wafer__Program *program = job->spec->message->program;
-    bool has_no_requeue = program && program->batch && !job->spec->terms.retry_max;
-
-    if (!has_no_requeue || end->cause != WAFER__CAUSE__PREEMPTED || !end->has_started)
-        return false;
-    return has_no_save(job) && !checkpoint_may_advance(job) &&
-           !exit_has_progress(end->reported->exit);
-}
-
-/* Whether a script has submitted its successor. Whatever has ended the attempt, another one would
- * start a second chain. */
-static bool has_handed_over(const struct end *end)
-{
-    return end->reported->has_successor && !end->reported->is_requeued_in_slurm;
-}
-
 /* A slower pool may be why the job has used up its time. */
 static void name_fallback_pool(const struct job *job, struct end *end)
 {
@@ -837,16 +633,6 @@ static void choose_final_state(struct core *core, struct job *job, struct end *e
     if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->has_started && job_is_moved(job) &&
         job_is_in_fallback(job))
         name_fallback_pool(job, end);
-    if (end->final < 0 && has_handed_over(end)) {
-        bool was_stopped = job->state.state == WAFER__JOB__STATE__STOPPING;
-        end->cause = WAFER__CAUSE__TIME_LIMIT;
-        end->final = WAFER__JOB__STATE__TIMEOUT;
-        end_set_text(end, text_copy(was_stopped ? "the script submitted a job with sbatch when Waferd "
-                                                  "stopped it, so the script does not run again"
-                                                : SUCCESSOR_TEXT));
-    }
-    if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->reported->other_successor)
-        name_successor(job, end);
     if (end->cause == WAFER__CAUSE__STOP_COST && has_not_trained(job, end->reported)) {
         end->final = WAFER__JOB__STATE__FAILED;
         end_set_text(end, text_format("%s was reached before the first step",
@@ -860,13 +646,73 @@ static void choose_final_state(struct core *core, struct job *job, struct end *e
             end_set_text(end, text_format("%s; the job has no other checkpoint to start from", why));
         }
     }
-    if (forbids_rerun(job, end)) {
-        end->final = WAFER__JOB__STATE__FAILED;
-        end_set_text(end, text_format("%s%sthe script has --no-requeue, so it does not run again",
-                                      end->text ?: "", end->text ? "; " : ""));
-    }
     if (end->text && end->has_started && fallback_settings(core, job).drill)
         judge_drill(core, job, end);
+}
+
+/* The pool to which the job moves now, or NULL. An unsupported operator is the only failure that
+ * moves a job at once, because a retry in the same pool would fail again. */
+static const struct pool *next_pool(struct core *core, struct job *job, const struct end *end)
+{
+    if (end->cause == WAFER__CAUSE__REQUEUED && end->final < 0)
+        return projection_destination(core, job);
+    if (end->cause != WAFER__CAUSE__UNSUPPORTED_OPERATOR)
+        return NULL;
+    bool would_retry =
+        end->final < 0 && recovery_rule(&core->recovery, end->cause)->action != RECOVERY_HOLD;
+    bool would_fail = end->final == WAFER__JOB__STATE__FAILED;
+    return would_retry || would_fail ? fallback_pool(core, job, end->cause) : NULL;
+}
+
+static void decide_sequel(struct core *core, struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+    bool keeps_cause = end->cause == ending->cause;
+
+    end->was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
+                       end->cause == WAFER__CAUSE__PROGRAM;
+    end->setback = setback_of(core, job, ending, end->cause, end->was_crowded);
+    end->facts = (struct attempt_facts){
+        .cause = end->cause,
+        .exit = ending->exit,
+        .signal = keeps_cause ? ending->signal : 0,
+        .ran_us = end->ended_us - job->state.started_us,
+        .is_program = job->spec->message->program != NULL,
+        .has_started = end->has_started || slurm_requeue_is_refused(job),
+        .is_final = end->final >= 0,
+        .has_successor = ending->has_successor && !ending->is_requeued_in_slurm,
+        .must_move = next_pool(core, job, end) != NULL,
+        .has_remedy = setback_has_own_sequel(end->setback),
+        .has_diverged = ending->trouble && keeps_cause,
+        .is_excused = (ending->is_gpu_in_use || ending->is_excused) && keeps_cause,
+        .repeats_error = setback_repeats_error(job, ending->exit),
+        .repeats_idle = setback_repeats_idle(job, ending->exit),
+    };
+    retries_describe_saves(core, job, &end->facts);
+    const Wafer__RetryTerms terms = retries_terms(core, job, end->cause, end->facts.has_started);
+    end->decision = restart_decide(&terms, &end->facts);
+}
+
+/* A script that has submitted its successor ends as at its time limit. */
+static void describe_sequel(const struct job *job, struct end *end)
+{
+    /* Slurm has already started the next attempt; see slurm_requeue.h. */
+    owned(free) char *note = end->reported->is_requeued_in_slurm
+                                 ? NULL
+                                 : restart_describe(job, &end->facts, end->decision);
+
+    if (note)
+        end_set_text(end, text_format("%s%s%s", end->text ?: "", end->text ? "; " : "", note));
+    if (end->decision.reason == REASON_SUCCESSOR) {
+        bool was_stopped = job->state.state == WAFER__JOB__STATE__STOPPING;
+        end->cause = WAFER__CAUSE__TIME_LIMIT;
+        end->final = WAFER__JOB__STATE__TIMEOUT;
+        end_set_text(end, text_copy(was_stopped ? "the script submitted a job with sbatch when Waferd "
+                                                  "stopped it, so the script does not run again"
+                                                : SUCCESSOR_TEXT));
+    }
+    if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->reported->other_successor)
+        name_successor(job, end);
 }
 
 static void describe_attempt(struct core *core, struct job *job, struct end *end)
@@ -935,12 +781,7 @@ static void account_attempt(struct core *core, struct job *job, struct end *end)
     Wafer__AttemptState *over = &end->over->state;
 
     describe_attempt(core, job, end);
-    bool was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
-                       end->cause == WAFER__CAUSE__PROGRAM;
-    end->setback = setback_of(core, job, ending, end->cause, was_crowded);
-    bool excuses_systems = was_crowded || setback_excuses_systems(end->setback);
-    if (setback_ends_retries(end->setback))
-        end_set_text(end, setback_describe(job, end->setback, end->text));
+    bool excuses_systems = end->was_crowded || setback_excuses_systems(end->setback);
     over->detail = end->text;
     if (job->spec->message->program && !excuses_systems)
         suspects_on_end(core, job, over, ending->exit);
@@ -955,64 +796,82 @@ static void account_attempt(struct core *core, struct job *job, struct end *end)
                         "its gradients differed from those of the other systems");
 }
 
-/* The pool to which the job moves now, or NULL. An unsupported operator is the only failure that
- * moves a job at once, because a retry in the same pool would fail again. */
-static const struct pool *next_pool(struct core *core, struct job *job, const struct end *end)
+static void retry(struct core *core, struct job *job, struct end *end)
 {
-    if (end->cause == WAFER__CAUSE__REQUEUED && end->final < 0)
-        return projection_destination(core, job);
-    if (end->cause != WAFER__CAUSE__UNSUPPORTED_OPERATOR)
-        return NULL;
-    bool would_retry =
-        end->final < 0 && recovery_rule(&core->recovery, end->cause)->action != RECOVERY_HOLD;
-    bool would_fail = end->final == WAFER__JOB__STATE__FAILED;
-    return would_retry || would_fail ? fallback_pool(core, job, end->cause) : NULL;
+    Wafer__AttemptState *over = &end->over->state;
+    Wafer__JobState *next = &end->next;
+    int64_t wait_us = retries_wait_us(core, job, &end->facts, end->decision, next->outcome->step);
+
+    next->state = WAFER__JOB__STATE__PENDING;
+    if (end->decision.reason == REASON_UNVERIFIED_SAVE)
+        SET(next->outcome, last_try, true); /* attempt_judge() has the last word */
+    else if (wait_us)
+        SET(next, not_before_us, later_us(over->ended_us, wait_us));
+    if (next->has_not_before_us)
+        SET(over, not_before_us, next->not_before_us);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, end->text, NULL, over);
 }
 
-/* Whether the job is requeued without using up a retry. */
-static bool is_blameless(const struct end *end)
+static void hold(struct core *core, struct job *job, struct end *end)
 {
-    const struct ending *ending = end->reported;
-    bool was_displaced = end->cause == WAFER__CAUSE__PREEMPTED ||
-                         end->cause == WAFER__CAUSE__BUDGET ||
-                         end->cause == WAFER__CAUSE__SYSTEM_SLOW;
-    bool is_excused = ending->is_gpu_in_use || ending->is_excused;
+    Wafer__AttemptState *over = &end->over->state;
+    Wafer__JobState *next = &end->next;
+    bool was_refused = !end->facts.has_started && end->cause == WAFER__CAUSE__LAUNCH_REFUSED;
 
-    return was_displaced || (is_excused && end->cause == ending->cause);
+    if (end->decision.reason == REASON_LOSS_JUMP) {
+        hold_for_loss(core, job, next, end->text, over);
+    } else if (end->decision.reason == REASON_WRONG_START) {
+        hold_for_start(core, next, end->reported->detail, over);
+    } else if (!move_undo(core, job, next, end->text, over)) {
+        hold_for_limit(next, was_refused ? end->cause : WAFER__CAUSE__RETRY_LIMIT);
+        if (next->has_not_before_us)
+            SET(over, not_before_us, next->not_before_us);
+        SET(over, held, true);
+        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, end->text, NULL, over);
+    }
+}
+
+static void fall_back(struct core *core, struct job *job, struct end *end)
+{
+    Wafer__AttemptState *over = &end->over->state;
+    bool is_at_limit = end->decision.is_counted;
+
+    if (is_at_limit && move_undo(core, job, &end->next, end->text, over))
+        return;
+    attempt_fall_back(core, job, &end->next,
+                      is_at_limit ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT)
+                                  : next_pool(core, job, end),
+                      end->cause == WAFER__CAUSE__REQUEUED ? LEAVES_FOR_PROJECTION
+                                                           : LEAVES_FOR_FAILURE,
+                      end->text, over);
 }
 
 /* Record what follows the attempt: the job ends, moves, is held or waits for another attempt. */
 static void apply_sequel(struct core *core, struct job *job, struct end *end)
 {
-    const struct ending *ending = end->reported;
-    const struct pool *other = next_pool(core, job, end);
     Wafer__AttemptState *over = &end->over->state;
     Wafer__JobState *next = &end->next;
 
-    if (ending->is_requeued_in_slurm)
+    if (end->reported->is_requeued_in_slurm) {
         slurm_requeue_continue(core, job, next, end->text, over);
-    else if (other)
-        attempt_fall_back(core, job, next, other,
-                          end->cause == WAFER__CAUSE__REQUEUED ? LEAVES_FOR_PROJECTION
-                                                               : LEAVES_FOR_FAILURE,
-                          end->text, over);
-    else if (setback_has_own_sequel(end->setback))
-        setback_apply(core, job, end->setback, next, end->text, over);
-    else if (end->final == WAFER__JOB__STATE__FAILED)
-        fail(core, job, next, end->text, over);
-    else if (end->final >= 0)
-        end_with(core, next, (Wafer__Job__State)end->final, end->text, NULL, over);
-    else if (ending->exit && ending->exit->loss_jumped)
-        hold_for_loss(core, job, next, end->text, over);
-    else if (ending->exit && ending->exit->wrong_start)
-        hold_for_start(core, next, ending->detail, over);
-    else if (ending->trouble && end->cause == ending->cause)
-        go_back(core, job, next, ending, end->text, over);
-    else if (is_blameless(end))
-        attempt_requeue(core, job, next, end->text, over);
-    else
-        wait_again(core, job, next, end->cause, end->setback,
-                   end->has_started || slurm_requeue_is_refused(job), end->text, over);
+        return;
+    }
+    retries_count(job, &end->facts, end->decision, next);
+    switch (end->decision.action) {
+    case RESTART_END:
+        if (end->final == WAFER__JOB__STATE__FAILED)
+            fail(core, job, next, end->text, over);
+        else
+            end_with(core, next, (Wafer__Job__State)end->final, end->text, NULL, over);
+        break;
+    case RESTART_FAIL: fail(core, job, next, end->text, over); break;
+    case RESTART_HOLD: hold(core, job, end); break;
+    case RESTART_FALL_BACK: fall_back(core, job, end); break;
+    case RESTART_REMEDY: setback_apply(core, job, end->setback, next, end->text, over); break;
+    case RESTART_ROLL_BACK: go_back(core, job, next, end->reported, end->text, over); break;
+    case RESTART_REQUEUE: attempt_requeue(core, job, next, end->text, over); break;
+    case RESTART_RETRY: retry(core, job, end); break;
+    }
 }
 
 void attempt_ended(struct core *core, struct job *job, const struct ending *ending)
@@ -1026,6 +885,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     choose_text(core, job, &end);
     checkpoint_begun_lost(core, job);
     choose_final_state(core, job, &end);
+    decide_sequel(core, job, &end);
+    describe_sequel(job, &end);
     account_attempt(core, job, &end);
     apply_sequel(core, job, &end);
     checkpoint_hold_if_lost(core, id);

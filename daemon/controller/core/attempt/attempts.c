@@ -28,6 +28,7 @@
 #include "core/fallback/moves.h"
 #include "core/checkpoint/origins.h"
 #include "core/attempt/program_reports.h"
+#include "core/attempt/retries.h"
 #include "core/attempt/setbacks.h"
 #include "core/attempt/storing.h"
 #include "core/slurm/withdrawal.h"
@@ -286,25 +287,17 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, gpu_fraction_micro, sharing_fraction_micro(job_pool(core, job), job));
     if (used->previous_step)
         SET(&start, previous_step, used->previous_step);
-    uint32_t retries =
-        recovery_max(recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM), &job->spec->terms);
-    if (used->load_failures > retries)
-        SET(&start, steps_back, used->load_failures - retries);
-    /* A guessed resume point may be why it fails. The last attempt is a plain restart. */
-    if (used->load_failures && job->state.failures >= retries + attempt_extra_tries(job, retries))
-        SET(&start, no_guess, true);
+    retries_choose_save(core, job, &start);
     if (job->spec->message->program && job->spec->message->program->framework_rules)
         SET(&start, omits_resume_args, used->omits_resume_args);
-    if (job->spec->message->program)
-        start.has_crash_retry = (start.crash_retry = attempt_crash_retry(core, job)) != 0;
     start.has_accepts_start = start.accepts_start = used->accepts_start;
     move_describe_start(core, job, &start);
     setback_describe_start(core, job, &start);
     if (used->continues || fencing_is_independent(core, job))
         SET(&start, continues, true);
     Wafer__RetryTerms retry;
-    if (start.continues) {
-        retry = attempt_retry_terms(core, job);
+    if (job->spec->message->program) {
+        retry = retries_terms_for_agent(core, job);
         start.retry = &retry;
     }
     int64_t left_us = attempt_limit_left_us(core, job);

@@ -57,8 +57,6 @@ void attempt_requeue_script(struct core *core, struct job *job, bool terminates,
 /* Stop it for a more urgent job: it waits again, and no failure is counted. */
 void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char *text);
 void attempt_ended(struct core *core, struct job *job, const struct ending *ending);
-/* What attempt_ended() would do after a failure of the current attempt; see batch/retry_terms.h. */
-Wafer__RetryTerms attempt_retry_terms(const struct core *core, const struct job *job);
 /* There is a verdict on a checkpoint of the job. If it failed once too often, and none is to come
  * that could prove that it got on, it is held, or goes to another pool. */
 void attempt_judge(struct core *core, struct job *job);

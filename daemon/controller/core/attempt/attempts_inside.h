@@ -20,10 +20,6 @@ void attempt_power_off(struct core *core, struct job *job);
 /* It was over before the time came for which we stopped it: nobody had told us yet. */
 bool attempt_was_over(const struct core *core, const struct job *job, int64_t ended_us);
 
-/* The attempts with older saves that a program gets once load failures have used up `retries`. */
-uint32_t attempt_extra_tries(const struct job *job, uint32_t retries);
-/* Whether wait_again() would start the job again if a system failed in its current attempt. */
-Wafer__StartJob__CrashRetry attempt_crash_retry(const struct core *core, const struct job *job);
 /* These record the end of an attempt. The first uses no retry, but earlier failures still count. */
 void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *next,
                      const char *text, Wafer__AttemptState *attempt);

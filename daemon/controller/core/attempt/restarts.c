@@ -102,6 +102,23 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
                        text ?: "the program counts from the beginning", name);
 }
 
+/* ---- the decision ---- */
+
+char *restart_describe(const struct job *job, const struct attempt_facts *facts,
+                       struct restart_decision decision)
+{
+    switch (decision.reason) {
+    case REASON_NO_REQUEUE:
+        return text_copy("the script has --no-requeue, so it does not run again");
+    case REASON_IDLE_RESTART:
+        return text_copy("the previous restart did the same, so the job's retries are used up");
+    case REASON_REPEATED_ERROR:
+        return text_copy("the program trained from the beginning again and failed at the same "
+                         "step, so its retries are used up");
+    default: return NULL;
+    }
+}
+
 /* ---- the forecast ---- */
 
 void restart_note_forecast(struct job *job, const Wafer__RestartForecast *forecast)

@@ -6,6 +6,7 @@
 #define WAFERD_CORE_ATTEMPT_RESTARTS_H
 
 #include "core/state/state.h"
+#include "model/job/restart_rule.h"
 
 enum { KEPT_STARTS_MAX = 8 }; /* a job that is preempted every hour must not fill its quota */
 
@@ -19,6 +20,10 @@ bool restart_is_kept_start(const Wafer__JobState *job, uint64_t number);
  * has succeeded. `states` are its checkpoints, the oldest first. The caller frees it. */
 char *restart_kept_warning(const Wafer__JobState *job, Wafer__CheckpointState *const *states,
                            size_t count);
+
+/* What the job's detail adds to explain the decision, or NULL. The caller frees it. */
+char *restart_describe(const struct job *job, const struct attempt_facts *facts,
+                       struct restart_decision decision);
 
 /* Keep the forecast of the job's latest report, which may be NULL. */
 void restart_note_forecast(struct job *job, const Wafer__RestartForecast *forecast);

@@ -5,6 +5,7 @@
 #include "batch/retry_terms.h"
 #include "core/attempt/attempts_inside.h"
 #include "core/attempt/program_reports.h"
+#include "core/attempt/retries.h"
 #include "core/attempt/start_failures.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
@@ -43,8 +44,7 @@ enum patience {
 };
 
 enum sequel {
-    THEN_USE_RETRY,   /* as after any failure */
-    THEN_END_RETRIES, /* as at the retry limit; the sequels below use no retry */
+    THEN_USE_RETRY, /* as after any failure; the sequels below use no retry */
     THEN_REQUEUE,
     THEN_FALL_BACK,
     THEN_HOLD_FOR_REPAIR, /* unless the job goes back to the pool that it has just left */
@@ -84,13 +84,6 @@ static const struct rule {
                              .note = "the GPU was shared, so the job is requeued to run on one of "
                                      "its own" },
     [SETBACK_BEFORE_TRAINING] = { .excuses_systems = true, .sequel = THEN_REQUEUE },
-    [SETBACK_REPEATED_ERROR] = { .sequel = THEN_END_RETRIES,
-                                 .note = "the program trained from the beginning again and failed "
-                                         "at the same step, so its retries are used up" },
-    [SETBACK_IDLE_AGAIN] = { .excuses_systems = true,
-                             .sequel = THEN_END_RETRIES,
-                             .note = "the previous restart did the same, so the job's retries are "
-                                     "used up" },
     [SETBACK_NO_ACCOUNT] = { .is_failed_start = true,
                              .excuses_systems = true,
                              .tries_other_hosts = true,
@@ -152,20 +145,19 @@ static bool is_error_after_step(const Wafer__ProgramExit *exit)
            exit->own_step > 0 && !exit->filled_vault_disk;
 }
 
-static bool repeats_error(const struct job *job, const Wafer__ProgramExit *exit)
+bool setback_repeats_error(const struct job *job, const Wafer__ProgramExit *exit)
 {
     const Wafer__UsedState *used = job_used(&job->state);
 
-    return exit->has_setback && exit->setback == WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN &&
-           is_error_after_step(exit) && exit->code == used->error_code &&
-           exit->own_step == used->error_step && !job->spec->message->retry;
+    return reported_by(exit) == REPORTED(COUNTED_AGAIN) && is_error_after_step(exit) &&
+           exit->code == used->error_code && exit->own_step == used->error_step;
 }
 
-static bool repeats_idle_restart(const struct job *job, const Wafer__ProgramExit *exit)
+bool setback_repeats_idle(const struct job *job, const Wafer__ProgramExit *exit)
 {
     bool follows_one = job_used(&job->state)->idle_restart_attempt + 1 == job->state.attempt;
 
-    return reported_by(exit) == REPORTED(IDLE_RESTART) && follows_one && !job->spec->message->retry;
+    return reported_by(exit) == REPORTED(IDLE_RESTART) && follows_one;
 }
 
 /* A start, a move or a release clears launch_refusals, and so begins a new count. */
@@ -212,9 +204,7 @@ enum setback setback_of(const struct core *core, const struct job *job, const st
         return SETBACK_FAILED_TRIAL;
     if (exit->before_training && !job_used(&job->state)->omits_resume_args)
         return SETBACK_BEFORE_TRAINING;
-    if (repeats_idle_restart(job, exit))
-        return SETBACK_IDLE_AGAIN;
-    return repeats_error(job, exit) ? SETBACK_REPEATED_ERROR : SETBACK_NONE;
+    return SETBACK_NONE;
 }
 
 bool setback_excuses_systems(enum setback setback)
@@ -224,12 +214,7 @@ bool setback_excuses_systems(enum setback setback)
 
 bool setback_has_own_sequel(enum setback setback)
 {
-    return rules[setback].sequel > THEN_END_RETRIES;
-}
-
-bool setback_ends_retries(enum setback setback)
-{
-    return rules[setback].sequel == THEN_END_RETRIES;
+    return rules[setback].sequel != THEN_USE_RETRY;
 }
 
 /* ---- what later attempts need ---- */
@@ -319,7 +304,7 @@ void setback_describe_start(const struct core *core, const struct job *job, Wafe
 
     if (!possible)
         return;
-    const Wafer__RetryTerms terms = attempt_retry_terms(core, job);
+    const Wafer__RetryTerms terms = retries_terms_for_agent(core, job);
     /* Only the adapter can read the save of a loop. */
     bool needs_adapter = framework_adapts_loops(&program) &&
                          (job->state.resume_step || checkpoint_has_progress(job));
@@ -455,7 +440,7 @@ static bool try_again(struct core *core, const struct job *job, const struct rul
     return keep_waiting(core, job, rule->wait, next, attempt);
 }
 
-char *setback_describe(const struct job *job, enum setback setback, const char *text)
+static char *describe(const struct job *job, enum setback setback, const char *text)
 {
     const struct rule *rule = &rules[setback];
     owned(free) char *note =
@@ -478,7 +463,7 @@ void setback_apply(struct core *core, struct job *job, enum setback setback, Waf
                    const char *text, Wafer__AttemptState *attempt)
 {
     const struct rule *rule = &rules[setback];
-    owned(free) char *event = setback_describe(job, setback, text);
+    owned(free) char *event = describe(job, setback, text);
 
     if (goes_back_to_parents_files(job, setback, next) &&
         move_undo(core, job, next, event, attempt))

@@ -22,8 +22,6 @@ enum setback {
     SETBACK_REFUSED_LOGIN,   /* to the registry of its image */
     SETBACK_SHARED_GPU,      /* it ran out of memory there */
     SETBACK_BEFORE_TRAINING, /* a restart may have rejected its resume arguments */
-    SETBACK_REPEATED_ERROR,  /* a restart trained from the beginning, and failed as before */
-    SETBACK_IDLE_AGAIN,      /* two restarts in a row exited with 0 and did nothing */
     SETBACK_FAILED_BOOT,     /* a Slurm node failed before any agent ran */
     SETBACK_NO_ACCOUNT,      /* its host did not find the owner, as when a directory is down */
     SETBACKS,
@@ -41,10 +39,10 @@ bool setback_excuses_systems(enum setback setback);
  * cause that decides. */
 void setback_close_attempt(const struct core *core, const struct job *job,
                            const struct ending *ending, Wafer__UsedState *used);
-/* `text`, which may be NULL, and the row's note. The caller frees it. */
-char *setback_describe(const struct job *job, enum setback setback, const char *text);
-/* Whether the job has reached its retry limit, whatever its count. */
-bool setback_ends_retries(enum setback setback);
+/* Whether a restart has trained from the beginning, and failed as the previous attempt did. `exit`
+ * may be NULL. */
+bool setback_repeats_error(const struct job *job, const Wafer__ProgramExit *exit);
+bool setback_repeats_idle(const struct job *job, const Wafer__ProgramExit *exit);
 /* False: the ordinary rules for retries apply. */
 bool setback_has_own_sequel(enum setback setback);
 /* Otherwise, record the end of the attempt and what follows. `next` is the job's state after it. */

@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "batch/retry_terms.h"
 #include "core/attempt/attempts_inside.h"
 #include "core/attempt/program_reports.h"
 #include "core/attempt/setbacks.h"
@@ -13,6 +12,7 @@
 #include "core/fallback/two_pools.h"
 #include "core/governance/compliance.h"
 #include "model/attempt_files.h"
+#include "model/job/restart_rule.h"
 #include "model/program_resources.h"
 #include "model/trainer/fallback_size.h"
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "batch/retry_terms.h"
 #include "core/attempt/attempts_inside.h"
+#include "core/attempt/retries.h"
 #include "model/message.h"
 
 #define SLURM_DELAY_US (2 * MINUTE_US) /* Slurm's default delay before a requeued job starts */
@@ -49,7 +50,7 @@ static void repeat_stop(struct core *core, struct job *job, const Wafer__JobStat
  * lacks one if the next run was first to take the run directory. */
 static bool count_retry(const struct core *core, const struct job *job, Wafer__JobState *next)
 {
-    Wafer__RetryTerms terms = attempt_retry_terms(core, job);
+    Wafer__RetryTerms terms = retries_terms_for_agent(core, job);
     const Wafer__AttemptEnd end = { .cause = next->cause,
                                     .started = true,
                                     .signal = next->outcome->signal,
