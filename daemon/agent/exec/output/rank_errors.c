@@ -1,12 +1,9 @@
 #include "exec/output/rank_errors.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/memory.h"
-
-#define FRAME "File \""
 
 static bool is_in_name(char letter)
 {
@@ -21,16 +18,36 @@ static bool has_name(const char *line, const char *name)
     return false;
 }
 
-/* SpeechBrain's ddp_init_group() raises its error before it calls PyTorch. */
-static bool names_rank(const char *line)
+static bool names_variable(const char *line)
 {
-    static const char *const names[] = { "RANK",       "LOCAL_RANK",         "WORLD_SIZE",
-                                         "set_device", "init_process_group", "ddp_init_group" };
+    static const char *const names[] = { "RANK",        "LOCAL_RANK", "GROUP_RANK",
+                                         "NODE_RANK",   "WORLD_SIZE", "LOCAL_WORLD_SIZE",
+                                         "MASTER_ADDR", "MASTER_PORT" };
 
     for (size_t i = 0; i < ELEMENTS(names); i++)
         if (has_name(line, names[i]))
             return true;
     return false;
+}
+
+/* SpeechBrain's ddp_init_group() raises its error before it calls PyTorch. */
+static bool names_rank(const char *line)
+{
+    return names_variable(line) || has_name(line, "set_device") ||
+           has_name(line, "init_process_group") || has_name(line, "ddp_init_group");
+}
+
+/* Many programs start a process group only if they find RANK, and use it in any case. */
+static bool lacks_rank(const char *line, bool is_in_traceback)
+{
+    static const char *const words[] = { "not set", "unset", "unbound", "missing", "KeyError" };
+
+    if (!names_variable(line))
+        return strstr(line, "process group has not been initialized");
+    for (size_t i = 0; i < ELEMENTS(words); i++)
+        if (strcasestr(line, words[i]))
+            return true;
+    return is_in_traceback;
 }
 
 /* `lora_rank` is the rank of a matrix. */
@@ -44,15 +61,6 @@ static bool mentions_ranks(const char *line)
            strcasestr(line, "process group");
 }
 
-static void read_main_script(struct rank_errors *errors, const char *path)
-{
-    const char *end = strchrnul(path, '"'), *slash = memrchr(path, '/', (size_t)(end - path));
-    const char *name = slash ? slash + 1 : path;
-
-    snprintf(errors->final.main_script, sizeof(errors->final.main_script), "%.*s",
-             (int)(end - name), name);
-}
-
 void rank_errors_read(struct rank_errors *errors, const char *line)
 {
     errors->mentions_ranks = errors->mentions_ranks || mentions_ranks(line);
@@ -61,15 +69,13 @@ void rank_errors_read(struct rank_errors *errors, const char *line)
     if (strstr(line, "Traceback (most recent call last)")) {
         errors->final.has_begun = true;
         errors->final.names_rank &= errors->final.is_chained;
+        errors->final.lacks_rank &= errors->final.is_chained;
         errors->final.is_chained = false;
-        errors->final.main_script[0] = '\0';
     }
+    errors->final.lacks_rank |= lacks_rank(line, errors->final.has_begun);
     if (!errors->final.has_begun)
         return;
     /* "During handling of the above exception" or "The above exception was the direct cause" */
     errors->final.is_chained |= strstr(line, "he above exception") != NULL;
     errors->final.names_rank = errors->final.names_rank || names_rank(line);
-    const char *frame = errors->final.main_script[0] ? NULL : strstr(line, FRAME);
-    if (frame)
-        read_main_script(errors, frame + strlen(FRAME));
 }

@@ -1,4 +1,4 @@
-/* rank_errors — reads standard error for signs that RANK is why a program has failed.
+/* rank_errors — reads standard error for signs that a program has failed with or without RANK.
  *
  * The final traceback is the last one with those that are chained to it, up to the end of the
  * output. Pure. */
@@ -12,9 +12,9 @@ struct rank_errors {
     bool saw_group_frame; /* some traceback leads through the set-up of a GPU or process group */
     struct {
         bool has_begun;
-        bool is_chained;       /* the next traceback continues this one */
-        bool names_rank;       /* it has a variable such as RANK, or a function of that set-up */
-        char main_script[256]; /* the base name of its outermost file, or "" */
+        bool is_chained; /* the next traceback continues this one */
+        bool names_rank; /* it has a variable such as RANK, or a function of that set-up */
+        bool lacks_rank; /* it, or an error without a traceback, misses such a variable */
     } final;
 };
 

@@ -4,21 +4,13 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "base/duration.h"
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "exec/environment/full_disk.h"
 #include "exec/supervisor/state.h"
-#include "io/clock.h"
 #include "model/image/image.h"
 #include "model/message.h"
-#include "model/trainer/command_line.h"
-#include "model/trainer/framework.h"
 #include "spool/processes.h"
-
-#define PLAIN_LAUNCH_HINT                                                                          \
-    "if this command works in your shell, try --launch plain, which does not set RANK and "        \
-    "WORLD_SIZE"
 
 /* The signal that has ended a rank or a command of its shell, which reports it as a code above 128.
  * 0: none has. */
@@ -35,71 +27,6 @@ static enum writers writers_after(const struct rank *failure)
         return WRITERS_EXITED;
     return WIFEXITED(failure->status) && WEXITSTATUS(failure->status) <= 128 ? WRITERS_FAILED
                                                                              : WRITERS_KILLED;
-}
-
-/* Some libraries take RANK=0 for a distributed run. */
-static bool has_unrequested_rank(const struct attempt *attempt)
-{
-    const Wafer__Program *program = attempt->spec->program;
-
-    return attempt->world_size == 1 && !program->has_launch && !program->interactive &&
-           !attempt->launch->start->replica && !attempt_omits_rank(attempt);
-}
-
-/* What the rank that failed first has printed. */
-static struct rank_errors rank_errors_of(const struct supervisor *self)
-{
-    const struct rank *failure = self->ranks.first_failure;
-
-    return failure ? failure->streams[1].rank_errors : (struct rank_errors){ 0 };
-}
-
-/* An adapter knows where its trainer has failed. Before the training, only a traceback tells. */
-static bool has_distributed_error(const struct supervisor *self)
-{
-    return self->trainer.training.is_distributed_error || rank_errors_of(self).saw_group_frame;
-}
-
-static bool may_have_trained(const struct supervisor *self)
-{
-    return self->progress.second_step || self->progress.loss_count ||
-           self->job_files.saves.listing.count;
-}
-
-/* With an adapter, only its steps count, because a bar of the set-up looks like training too.
- * Without one, the program must have had no time to do much that a second attempt would repeat. */
-static bool has_failed_with_rank(const struct supervisor *self)
-{
-    const Wafer__Program *program = self->attempt->spec->program;
-    struct rank_errors errors = rank_errors_of(self);
-
-    if (!has_unrequested_rank(self->attempt) || self->backup.has_saved)
-        return false;
-    if (framework_adapter(program))
-        return has_distributed_error(self) && !self->trainer.training.has_trained;
-    bool is_early = boottime_us() - self->started_us <= MINUTE_US && !may_have_trained(self);
-    return is_early && errors.final.names_rank &&
-           command_line_is_direct_python(program, errors.final.main_script);
-}
-
-/* For advice, an early failure with a message about ranks is enough. So is a later one whose final
- * traceback names a variable such as RANK. */
-static bool may_need_plain_launch(const struct supervisor *self, struct program_exit exit)
-{
-    const struct attempt *attempt = self->attempt;
-    struct rank_errors errors = rank_errors_of(self);
-    struct ending ending = self->ending;
-
-    ending_note_exit(&ending, exit);
-    struct verdict verdict = verdict_decide(&ending);
-    if (!has_unrequested_rank(attempt) ||
-        verdict.setback == WAFER__PROGRAM_EXIT__SETBACK__DISTRIBUTED_FAILED)
-        return false;
-    bool has_failed = attempt->launch->start->attempt == 1 && self->writers == WRITERS_FAILED;
-    bool points_to_rank =
-        errors.final.names_rank || (errors.mentions_ranks && !may_have_trained(self));
-    bool is_suspect = has_failed && points_to_rank && !verdict.explanation;
-    return has_distributed_error(self) || is_suspect;
 }
 
 /* The soft limit whose signal has ended a rank, or a command of its shell. NULL if there is none.
@@ -137,10 +64,10 @@ static const char *find_shortage(struct supervisor *self, const struct rank *ran
 
 static void note_exit(struct supervisor *self, struct program_exit exit)
 {
-    exit.has_failed_with_rank = has_failed_with_rank(self);
-    bool advises_plain_launch = may_need_plain_launch(self, exit);
-    if (advises_plain_launch && !exit.hint && exit.failure)
-        exit.hint = PLAIN_LAUNCH_HINT;
+    const char *advice = launch_hint(self, exit);
+
+    if (!exit.hint && exit.failure)
+        exit.hint = advice;
     ending_note_exit(&self->ending, exit);
     owned(free) char *warning = verdict_warning(&self->ending);
     if (warning)
@@ -151,8 +78,8 @@ static void note_exit(struct supervisor *self, struct program_exit exit)
             self->writers = WRITERS_EXITED;
     }
     const char *explanation = verdict_decide(&self->ending).explanation;
-    if (advises_plain_launch && (!explanation || strcmp(explanation, PLAIN_LAUNCH_HINT) != 0))
-        job_log_note(&self->job_log, PLAIN_LAUNCH_HINT);
+    if (advice && explanation != advice)
+        job_log_note(&self->job_log, "%s", advice);
 }
 
 void exit_on_failure(struct supervisor *self)

@@ -263,6 +263,9 @@ void supervisor_on_progress(struct supervisor *self, bool has_sample);
 void exit_on_failure(struct supervisor *self); /* of a rank, before any stop signal */
 void exit_on_all_ended(struct supervisor *self);
 
+/* launch_hint.c */
+const char *launch_hint(const struct supervisor *self, struct program_exit exit); /* or NULL */
+
 /* resume.c */
 void resumption_use(void *supervisor); /* once the files are restored */
 void resumption_remove_alias(struct supervisor *self);
