@@ -94,3 +94,8 @@ check_PROGRAMS += tests/core/test_fabric
 TESTS += tests/core/test_fabric
 tests_core_test_fabric_SOURCES = $(tests_core_scenario) tests/core/test_fabric.c
 tests_core_test_fabric_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/core/test_restart_rule
+TESTS += tests/core/test_restart_rule
+tests_core_test_restart_rule_SOURCES = $(tests_core_scenario) tests/core/test_restart_rule.c
+tests_core_test_restart_rule_LDADD = $(CORE_LIBS) $(CHECK_LIBS)

@@ -293,13 +293,11 @@ static void render_setbacks(struct buffer *text, const Wafer__StartJob *start)
 {
     const ProtobufCEnumDescriptor *type = &wafer__program_exit__setback__descriptor;
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
-    /* Nearly every program without an adapter gets this offer; see tests/programs/shell.sh. */
-    bool is_usual = start->retried_setbacks == 1U << WAFER__PROGRAM_EXIT__SETBACK__DISTRIBUTED_FAILED;
 
     for (unsigned i = 0; i < type->n_values; i++) {
         if (start->past_setbacks >> type->values[i].value & 1)
             buffer_format(text, " past=%s", type->values[i].name);
-        if (!is_usual && start->retried_setbacks >> type->values[i].value & 1)
+        if (start->retried_setbacks >> type->values[i].value & 1)
             buffer_format(text, " retried=%s", type->values[i].name);
     }
     if (spec && spec->program && spec->program->has_adapter && !spec->program->adapter)

@@ -215,6 +215,16 @@ static void on_suspension(struct scenario *scenario, const char *verb)
     say(scenario, &message);
 }
 
+/* `basis=`: what a restart would continue from. A program can resume unless the line says otherwise. */
+static Wafer__ProgramExit__Basis basis_of(struct scenario *scenario)
+{
+    static const char *const names[] = { "unknown", "adapter", "save",   "none",
+                                         "guessed", "ignored", "several" };
+
+    return (Wafer__ProgramExit__Basis)choice(scenario, "basis", names, ELEMENTS(names),
+                                             WAFER__PROGRAM_EXIT__BASIS__SAVE);
+}
+
 static void on_progress(struct scenario *scenario)
 {
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
@@ -232,6 +242,7 @@ static void on_progress(struct scenario *scenario)
     progress.step = value(scenario, "step", 0);
     progress.has_finished = progress.finished = value(scenario, "finished", 0) != 0;
     progress.has_cannot_save = progress.cannot_save = value(scenario, "cannot_save", 0) != 0;
+    progress.has_basis = (progress.basis = basis_of(scenario)) != 0;
     progress.has_total_steps = (progress.total_steps = value(scenario, "total", 0)) != 0;
     progress.has_guesses_steps = progress.guesses_steps = value(scenario, "guesses", 0) != 0;
     progress.has_start_step = word(scenario, "start_step", NULL) != NULL;
@@ -474,6 +485,7 @@ static void on_ended(struct scenario *scenario)
     if (value(scenario, "counted_again", 0))
         SET(&exit, setback, WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN);
     end.spool_error = (char *)word(scenario, "spool_error", NULL);
+    exit.has_basis = (exit.basis = basis_of(scenario)) != 0;
     exit.has_outage = exit.has_not_started = true;
     describe_files(scenario, &end, &exit);
     check_agents_verdict(scenario, &end);

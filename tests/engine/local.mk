@@ -1,7 +1,7 @@
 # tests/engine — links engine and what is below it
 tests_engine_tests = tests/engine/test_training tests/engine/test_model tests/engine/test_agent \
   tests/engine/test_run tests/engine/test_lease tests/engine/test_faults tests/engine/test_watch \
-  tests/engine/test_verdict tests/engine/test_slurm_run
+  tests/engine/test_verdict tests/engine/test_slurm_run tests/engine/test_restart_check
 check_PROGRAMS += $(tests_engine_tests)
 TESTS += $(tests_engine_tests)
 
@@ -30,3 +30,5 @@ tests_engine_test_watch_LDADD = $(ENGINE_LIBS) $(CHECK_LIBS)
 tests_engine_test_verdict_LDADD = $(ENGINE_LIBS) $(CHECK_LIBS)
 tests_engine_test_slurm_run_LDADD = $(ENGINE_LIBS) $(CHECK_LIBS)
 EXTRA_DIST += tests/engine/verdicts.txt tests/engine/slurm_runs.txt
+
+tests_engine_test_restart_check_LDADD = $(ENGINE_LIBS) $(CHECK_LIBS)

@@ -74,8 +74,6 @@ static struct program_exit exit_of(char *words)
             exit.failed_training = value;
         else if (strcmp(key, "finished") == 0)
             exit.finished_count = 1;
-        else if (strcmp(key, "with_rank") == 0)
-            exit.has_failed_with_rank = true;
         else if (strcmp(key, "unimported") == 0)
             exit.failed_import = !value                         ? IMPORT_OF_PROJECT
                                  : strcmp(value, "inline") == 0 ? IMPORT_INLINE

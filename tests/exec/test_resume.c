@@ -215,6 +215,42 @@ START_TEST(a_running_programs_save_counts_once_it_has_moved_on)
 }
 END_TEST
 
+/* The attempt began at time 10. */
+static const struct {
+    const char *first, *second;
+    bool is_grid;
+} two_saves[] = {
+    { "a/last.pt 9 10", "b/last.pt 9 11", true },
+    { "seed1/step-5.pt 9 10", "seed2/step-5.pt 9 11", true },
+    { "lr0.1_epochs10/last.pt 9 10", "lr0.2_epochs10/last.pt 9 11", true },
+    { "a/saves/last.pt 9 10", "b/saves/last.pt 9 11", true },
+    { "a/last.pt 9 9", "b/last.pt 9 11", false }, /* an earlier attempt's */
+    { "a/step-5.pt 9 10", "a/last.pt 9 11", false },
+    { "last.pt 9 10", "epochs/epoch_1.pt 9 11", false },
+    { "a/last.pt 9 11", "a/epochs/epoch_1.pt 9 10", false },
+    { "saves/step-5.pt 9 10", "best/checkpoint.pt 9 11", false },
+    { "rank0/last.pt 9 10", "rank1/last.pt 9 11", false },
+    { "step-5/last.pt 9 10", "step-10/last.pt 9 11", false },
+};
+
+START_TEST(saves_in_different_directories_are_several_trainings)
+{
+    owned(index_done) struct file_index files = { .header = NULL };
+    owned(listing_done) struct listing listing = { .count = 0 };
+    owned(free) char *first = text_copy(two_saves[_i].first);
+    owned(free) char *second = text_copy(two_saves[_i].second);
+    struct format format = { .known = formats, .known_count = format_count, .probes = &probes };
+
+    add_file(&files, first, false);
+    add_file(&files, second, false);
+    index_sort(&files);
+    format_list(&format, &files, &files, NULL, &listing);
+    ck_assert_uint_eq(listing.count, 2);
+    ck_assert_int_eq(format_has_several_trainings(&format, &listing, 10), two_saves[_i].is_grid);
+    format_done(&format);
+}
+END_TEST
+
 /* A scan sees the save at 1 s. The program fails at 9 s. */
 static const struct {
     int64_t advanced_us;
@@ -429,6 +465,8 @@ int main(void)
                         ELEMENTS(steps_after_shrinking));
     tcase_add_test(tcase, a_smaller_save_counts_as_soon_as_any_other);
     tcase_add_loop_test(tcase, time_alone_does_not_complete_a_stalled_save, 0, ELEMENTS(stalls));
+    tcase_add_loop_test(tcase, saves_in_different_directories_are_several_trainings, 0,
+                        ELEMENTS(two_saves));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -8,6 +8,7 @@ libengine_a_SOURCES = \
   daemon/agent/engine/agent_report.c \
   daemon/agent/engine/chance.c daemon/agent/engine/chance.h \
   daemon/agent/engine/lease.c daemon/agent/engine/lease.h \
+  daemon/agent/engine/restart_check.c daemon/agent/engine/restart_check.h \
   daemon/agent/engine/slurm_run.c daemon/agent/engine/slurm_run.h \
   daemon/agent/engine/units.c daemon/agent/engine/units.h \
   daemon/agent/engine/verdict.c daemon/agent/engine/verdict.h \

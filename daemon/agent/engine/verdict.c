@@ -105,10 +105,6 @@ static struct verdict judge_exit(const struct program_exit *exit)
     if (is_failed_trial(exit))
         return (struct verdict){ CAUSE(PROGRAM), failure, exit->shortage ?: exit->exception,
                                  .setback = SETBACK(TRAINING_RAISED) };
-    bool may_omit_rank = is_among(SETBACK(DISTRIBUTED_FAILED), exit->retried_setbacks);
-    if (exit->has_failed_with_rank && may_omit_rank && !was_killed && !exit->shortage)
-        return (struct verdict){ CAUSE(PROGRAM), failure, "its distributed training did not start",
-                                 .setback = SETBACK(DISTRIBUTED_FAILED) };
     struct verdict verdict = judge_failure(exit, failure, was_killed);
     verdict.is_before_training =
         exit->is_before_training && !was_killed && !exit->shortage && !verdict.is_outage;
@@ -184,9 +180,6 @@ char *verdict_warning(const struct ending *ending)
 
     if (!ending->has_exited_first)
         return NULL;
-    if (verdict.setback == SETBACK(DISTRIBUTED_FAILED))
-        return text_copy("the program failed as a distributed training with one rank, so the job "
-                         "starts again without RANK; add --launch plain to skip that attempt");
     if (has_failed_import(exit))
         return text_format("Python could not import a module%s; a default for PYTHONPATH does not "
                            "apply with an adapter, so write PYTHONPATH=DIR:$PYTHONPATH",

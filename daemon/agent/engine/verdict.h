@@ -27,14 +27,13 @@ enum failed_import {
 };
 
 struct program_exit {
-    const char *failure;       /* "rank 1 exited with code 2"; NULL: every rank exited with 0 */
-    bool was_killed;           /* a signal ended that rank, or a command of its shell */
-    const char *shortage;      /* the limit or resource that it ran into, or NULL */
-    struct reason error;       /* the framework's last error line, if no step followed it */
-    const char *hint;          /* a possible explanation, or NULL */
-    const char *unfinished;    /* says that it exited with 0 before its last step, or NULL */
-    const char *idleness;      /* says that a restart exited with 0 and did nothing, or NULL */
-    bool has_failed_with_rank; /* the only rank could not start a distributed training */
+    const char *failure;    /* "rank 1 exited with code 2"; NULL: every rank exited with 0 */
+    bool was_killed;        /* a signal ended that rank, or a command of its shell */
+    const char *shortage;   /* the limit or resource that it ran into, or NULL */
+    struct reason error;    /* the framework's last error line, if no step followed it */
+    const char *hint;       /* a possible explanation, or NULL */
+    const char *unfinished; /* says that it exited with 0 before its last step, or NULL */
+    const char *idleness;   /* says that a restart exited with 0 and did nothing, or NULL */
 
     /* What the trainer's adapter has reported. */
     const char *exception;   /* that ended the last training process, or NULL */

@@ -31,13 +31,35 @@ static bool is_certain_failure(const Wafer__RetryTerms *terms, const struct atte
     return !goes_back && !(rests_on_exit && exit->out_of_memory);
 }
 
-/* Only the controller chooses an older save, or waits for longer than Slurm's requeue does. */
-static bool is_plain_retry(const Wafer__RetryTerms *terms, struct restart_decision decision)
+/* Only the controller chooses an older save or another host, or waits for longer than Slurm's
+ * requeue does. */
+static bool is_plain_retry(const Wafer__RetryTerms *terms, const struct attempt_facts *facts,
+                           struct restart_decision decision)
 {
+    bool may_exceed_limit_again = !facts->has_saved && facts->exit->over_limit;
     bool may_need_older_save = decision.is_load_failure && !terms->has_no_save;
     bool must_back_off = terms->has_prompt_max && decision.failures > terms->prompt_max;
 
-    return decision.failures <= terms->max && !may_need_older_save && !must_back_off;
+    return decision.failures <= terms->max && !may_need_older_save && !must_back_off &&
+           !may_exceed_limit_again;
+}
+
+struct attempt_facts retry_facts(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
+                                 bool has_saved)
+{
+    return (struct attempt_facts){
+        .cause = end->cause,
+        .exit = end->exit,
+        .signal = end->signal,
+        .ran_us = end->time_us - end->started_us,
+        .is_program = true,
+        .has_started = end->started,
+        .is_final = cause_is_among(end->cause, terms->fatal_causes),
+        .has_saved = has_saved,
+        .may_have_saved = terms->extra_tries == RETRY_TRIES_OPEN,
+        .has_no_save = terms->has_no_save,
+        .basis = end->exit && end->exit->has_basis ? end->exit->basis : 0,
+    };
 }
 
 enum retry_verdict retry_judge(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
@@ -50,28 +72,15 @@ enum retry_verdict retry_judge(const Wafer__RetryTerms *terms, const Wafer__Atte
     if (!terms || !end->started || end->spool_error || exit_may_be_setback(end->exit) ||
         (terms->has_just_moved && !has_run))
         return RETRY_UNDECIDED;
-    const struct attempt_facts facts = {
-        .cause = end->cause,
-        .exit = end->exit,
-        .signal = end->signal,
-        .ran_us = end->time_us - end->started_us,
-        .is_program = true,
-        .has_started = true,
-        .is_final = cause_is_among(end->cause, terms->fatal_causes),
-        .has_saved = has_saved,
-        .may_have_saved = terms->extra_tries == RETRY_TRIES_OPEN,
-        .has_no_save = terms->has_no_save,
-    };
+    const struct attempt_facts facts = retry_facts(terms, end, has_saved);
     if (!facts.is_final && (end->cause != WAFER__CAUSE__PROGRAM || !has_run))
         return RETRY_UNDECIDED;
     struct restart_decision decision = restart_decide(terms, &facts);
-    if (decision.is_counted && decision.reason != REASON_RETRY_LIMIT && !has_saved &&
-        end->exit->over_limit)
-        return RETRY_UNDECIDED; /* terms of the previous release lack needs_save */
     if (decision.action == RESTART_END || decision.action == RESTART_FAIL)
         return is_certain_failure(terms, &facts, decision) ? RETRY_JOB_FAILS : RETRY_UNDECIDED;
-    return decision.action == RESTART_RETRY && is_plain_retry(terms, decision) ? RETRY_IN_PLACE
-                                                                               : RETRY_UNDECIDED;
+    return decision.action == RESTART_RETRY && is_plain_retry(terms, &facts, decision)
+               ? RETRY_IN_PLACE
+               : RETRY_UNDECIDED;
 }
 
 Wafer__RetryTerms retry_terms_after(Wafer__RetryTerms terms, bool has_failed, bool has_saved)
@@ -85,6 +94,5 @@ Wafer__RetryTerms retry_terms_after(Wafer__RetryTerms terms, bool has_failed, bo
 uint32_t retry_allowed_setbacks(const Wafer__RetryTerms *terms)
 {
     return (terms->failures < terms->max ? SETBACK_BIT(TRAINING_RAISED) : 0) |
-           (terms->failures == 0 ? SETBACK_BIT(IMPORT_FAILED) | SETBACK_BIT(DISTRIBUTED_FAILED)
-                                 : 0);
+           (terms->failures == 0 ? SETBACK_BIT(IMPORT_FAILED) : 0);
 }

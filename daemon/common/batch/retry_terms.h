@@ -17,7 +17,10 @@ enum retry_verdict {
     RETRY_JOB_FAILS, /* the job fails, is cancelled, or has reached its time limit */
 };
 
-/* `terms` may be NULL. `has_saved`: the attempt has a new save. */
+/* What an agent knows of an end. `has_saved`: the attempt has a new save. */
+struct attempt_facts retry_facts(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
+                                 bool has_saved);
+/* `terms` may be NULL. */
 enum retry_verdict retry_judge(const Wafer__RetryTerms *terms, const Wafer__AttemptEnd *end,
                                bool has_saved);
 /* The terms of the next attempt, after a retry in place or, without `has_failed`, a preemption. */

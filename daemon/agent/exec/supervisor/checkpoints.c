@@ -214,6 +214,9 @@ void checkpoints_begin(struct supervisor *self)
 
     self->job_files.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
     self->scans.began_ns = self->job_files.saves.floor_ns;
+    index_foreach (&tree->files, file)
+        if (file->modified_ns <= self->scans.began_ns + tick_ns)
+            self->scans.found_ns = max_i64(self->scans.found_ns, file->modified_ns);
     self->job_files.saves.is_on_nfs =
         (tree->is_users || self->attempt->launch->run_dir) && tree_is_on_nfs(tree);
     tree->superseded_ns = self->job_files.saves.is_on_nfs;
@@ -430,6 +433,8 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
         mark_unfinished_save(self);
     job_files_mark(job_files, &job_files->mark, false);
     on_scanned(self);
+    if (self->stage == STAGE_DRAIN)
+        forecast_note_last_scan(self);
     if (self->stage >= STAGE_DRAIN)
         result_on_last_scan(self);
 }

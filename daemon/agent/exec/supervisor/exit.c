@@ -1,4 +1,5 @@
 /* Collects the facts about the end of a program's ranks, for the verdict. */
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "engine/restart_check.h"
 #include "exec/environment/full_disk.h"
 #include "exec/supervisor/state.h"
 #include "model/image/image.h"
@@ -129,42 +131,91 @@ static const char *find_unfinished(struct supervisor *self)
     return NULL;
 }
 
-/* Whether a program that was given its save has ended by itself, with no step and no changed file.
- * An adapter knows more: it reports whether the training has finished. */
-static bool is_idle_restart(struct supervisor *self)
+/* A log is only a copy of what the program prints. */
+static enum change find_change(struct supervisor *self)
 {
-    if (!self->resumption.path || self->attempt->first_rank > 0 ||
-        self->attempt->launch->start->attempt == 1 || progress_has_stepped(&self->progress) ||
-        self->trainer.adapter.has_history || supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE)
-        return false;
+    struct job_files *job_files = &self->job_files;
+    enum change change = CHANGED_NOTHING;
+
     scanner_wait(&self->scans.scanner);
-    job_files_scan(&self->job_files, true);
-    index_foreach (&self->job_files.tree.files, file)
-        if (file_is_regular(file) && file->modified_ns >= self->scans.began_ns)
-            return false;
-    return true;
+    job_files_scan(job_files, true);
+    index_foreach (&job_files->tree.files, file) {
+        if (!file_is_regular(file) || file->modified_ns < self->scans.began_ns ||
+            file->modified_ns <= self->scans.found_ns)
+            continue;
+        if (format_is_weights(&job_files->saves.format, file->path))
+            return CHANGED_WEIGHTS;
+        bool is_log =
+            fnmatch("@(*.@(log|out|err)|log?(s)?(.txt))", basename(file->path), FNM_EXTMATCH) == 0;
+        if (!is_log || change == CHANGED_NOTHING)
+            change = is_log ? CHANGED_LOG : CHANGED_OUTPUT;
+    }
+    return change;
 }
 
-/* Some scripts print a usage error and exit with 0. Only the total of a status line proves that
- * work was left. Without one, the save may be the last, so the result is only in doubt. */
-static void judge_idle_restart(struct supervisor *self, struct program_exit *exit)
+static struct restart_work describe_work(struct supervisor *self)
 {
+    const Wafer__RetryTerms *terms = self->attempt->launch->start->retry;
     const Wafer__ResumeState *state = self->backup.save_state;
-    uint64_t total = state ? state->total_steps : 0;
-    uint64_t step = max_u64(self->progress.previous_step, self->progress.resume_step);
+    const struct progress *progress = &self->progress;
+    bool follows_failure = terms && terms->has_failed_step;
+    struct restart_work work = {
+        .follows_failure = follows_failure,
+        .earlier_step = max_u64(follows_failure ? terms->failed_step : progress->previous_step,
+                                progress->resume_step),
+        .resume_step = progress->resume_step,
+        .total_steps = progress->has_status_lines ? progress->total : 0,
+        .has_stepped = progress_has_stepped(progress),
+        .step = progress->own_step,
+        .is_step_certain = progress_is_certain(progress) && !progress->counts_in_epochs &&
+                           !progress_has_restarted(progress),
+    };
 
-    if (step < total && !exit->unfinished) {
-        owned(free) char *detail =
-            text_format("the restarted program exited with code 0 at step %" PRIu64 " of %" PRIu64
-                        ", without a step or a changed file",
-                        self->progress.resume_step, total);
+    if (!work.total_steps && state)
+        work.total_steps = state->total_steps;
+    if (restart_check(&work) != WORK_DONE) /* only then is a scan worth its time */
+        work.change = find_change(self);
+    return work;
+}
+
+static char *describe_missing_work(const struct restart_work *work, enum restart_finding finding)
+{
+    owned(free) char *total =
+        work->total_steps ? text_format(" of %" PRIu64, work->total_steps) : NULL;
+    owned(free) char *lack =
+        finding == WORK_SKIPPED
+            ? text_copy("without a step or a changed file")
+            : text_format("although the failed attempt had reached step %" PRIu64,
+                          work->earlier_step);
+
+    return text_format("the restarted program exited with code 0 at step %" PRIu64 "%s, %s",
+                       max_u64(work->step, work->resume_step), total ?: "", lack);
+}
+
+/* An adapter knows more: it reports whether the training has finished. */
+static void check_restart(struct supervisor *self, struct program_exit *exit)
+{
+    const struct attempt *attempt = self->attempt;
+    bool has_adapter =
+        self->trainer.adapter.has_history || training_is_adapted(&self->trainer.training);
+
+    if (!self->resumption.path || attempt->first_rank > 0 || attempt->launch->start->attempt == 1 ||
+        has_adapter || supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE)
+        return;
+    const struct restart_work work = describe_work(self);
+    enum restart_finding finding = restart_check(&work);
+    bool is_idle = !work.has_stepped && work.change == CHANGED_NOTHING;
+
+    if (finding >= WORK_SKIPPED && !exit->unfinished) {
+        owned(free) char *detail = describe_missing_work(&work, finding);
         exit->unfinished = supervisor_keep(detail);
     }
-    if (exit->unfinished || (!total && self->attempt->spec->program->n_resume_args)) {
+    if (finding >= WORK_SKIPPED ||
+        (finding == WORK_IN_DOUBT && (exit->unfinished || attempt->spec->program->n_resume_args)))
         exit->idleness = "the restarted program showed no step and changed no file; check in its "
                          "log that it accepts its --resume-args";
-    }
-    self->progress.first_result = RESULT_IS_NONE;
+    if (is_idle)
+        self->progress.first_result = RESULT_IS_NONE;
 }
 
 /* A failure that a wrapper has hidden gets the status that Python would have given. */
@@ -180,8 +231,7 @@ static void note_zero_exit(struct supervisor *self)
         exit.shortage = find_shortage(self, self->ranks.items, exit.was_in_call);
     } else {
         exit.unfinished = find_unfinished(self);
-        if (is_idle_restart(self))
-            judge_idle_restart(self, &exit);
+        check_restart(self, &exit);
     }
     note_exit(self, exit);
     if (exit.error.cause != WAFER__CAUSE__NO_CAUSE && supervisor_has_succeeded(self) &&

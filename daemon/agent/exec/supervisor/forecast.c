@@ -47,6 +47,7 @@ void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *
     const Wafer__ResumeState *state = checkpoint->report->resume;
     struct restart_facts *facts = &self->forecast.facts;
 
+    self->forecast.round = checkpoint->round;
     if (!save || !has_forecast(self)) /* the report of another host has no state */
         return;
     facts->point = point_kind_of(save->path, save->certainty < SAVE_NAMED);
@@ -95,12 +96,10 @@ static void update(struct supervisor *self, bool *fact, bool value)
     *fact = value;
 }
 
-/* A resumed program may number its saves from the beginning again. The next restart then chooses a
- * save of an earlier attempt. */
-static void follow_choice(struct supervisor *self)
+/* What a restart on this disk would choose. */
+static void choose_save(const struct supervisor *self, struct choice *ret)
 {
     const struct job_files *job_files = &self->job_files;
-    const Wafer__IndexedSave *newest = job_files->latest.header->save;
     const struct restart restart = { .format = &job_files->saves.format,
                                      .listing = &job_files->saves.listing,
                                      .files = &job_files->tree.files,
@@ -108,20 +107,55 @@ static void follow_choice(struct supervisor *self)
                                      .complete_ns = job_files->mark.saved_ns,
                                      .complete_step = job_files->mark.saved_step,
                                      .ended_ns = INT64_MAX,
+                                     .open_save =
+                                         self->stage == STAGE_RUN ? 0 : job_files->mark.open_save,
                                      .free_bytes = UINT64_MAX,
                                      .has_other_hosts = self->attempt->launch->start->gang != NULL,
                                      .hosts_share_disk = self->resumption.hosts_share_disk,
                                      .is_shared = job_files->is_shared };
+
+    resume_choose(&restart, ret);
+}
+
+/* A resumed program may number its saves from the beginning again. The next restart then chooses a
+ * save of an earlier attempt. */
+static void follow_choice(struct supervisor *self)
+{
+    const struct job_files *job_files = &self->job_files;
+    const Wafer__IndexedSave *newest = job_files->latest.header->save;
     owned(choice_done) struct choice choice = { .path = NULL };
 
-    resume_choose(&restart, &choice);
-    int64_t chosen_ns = listing_time_of(restart.listing, choice.path);
+    choose_save(self, &choice);
+    int64_t chosen_ns = listing_time_of(&job_files->saves.listing, choice.path);
     if (!newest || !chosen_ns || chosen_ns >= newest->modified_ns ||
         strcmp(choice.path, newest->path) == 0)
         return;
     self->forecast.facts.is_outdated = true;
     self->forecast.facts.step = choice.step;
     set_path(self, tree_path(&job_files->tree, choice.path));
+}
+
+/* Other jobs' saves in a shared directory say nothing about this one. */
+static bool has_several_trainings(struct supervisor *self)
+{
+    struct saves *saves = &self->job_files.saves;
+
+    return !self->job_files.is_shared &&
+           format_has_several_trainings(&saves->format, &saves->listing, self->scans.began_ns);
+}
+
+/* Without the controller no backup is verified, but the next attempt finds a save that outlasts
+ * this one. */
+static void note_unstored_save(struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+    const struct checkpoint *newest = backup->count ? backup->queue[backup->count - 1] : NULL;
+    bool is_lasting =
+        job_files_have_lasting_root(&self->job_files) || self->attempt->launch->run_dir;
+
+    if (newest && newest->round != self->forecast.round && is_lasting && !backup->capture.is_busy &&
+        supervisor_is_cut_off(self))
+        forecast_note_checkpoint(self, newest);
 }
 
 /* No scan may be running, because it owns the job's files and the listing of its saves. */
@@ -135,6 +169,7 @@ static void read_files(struct supervisor *self)
     if (!self->forecast.has_new_point)
         return;
     self->forecast.has_new_point = false;
+    facts->has_several_trainings = has_several_trainings(self);
     facts->is_in_doubt = sharing_would_hold(&self->resumption);
     if (self->resumption.path && adapter_state_of(self) != ADAPTER_ACTIVE)
         follow_choice(self);
@@ -152,9 +187,36 @@ static void read_attempt(struct supervisor *self)
     update(self, &facts->adapter_has_save,
            has_begun ? self->trainer.has_save : self->trainer.adapter.has_history);
     update(self, &facts->adapter_saves_elsewhere, self->trainer.saves_elsewhere);
-    update(self, &facts->has_ignored_save, has_restarted && !progress->counts_in_epochs);
+    facts->adapter_has_run = self->trainer.adapter.has_history;
+    update(self, &facts->has_ignored_save,
+           has_restarted && !progress->counts_in_epochs &&
+               progress->first_result != RESULT_CONTINUES);
     update(self, &facts->has_continued,
            progress->resume_step && progress->first_step >= progress->resume_step);
+}
+
+void forecast_note_last_scan(struct supervisor *self)
+{
+    owned(choice_done) struct choice choice = { .path = NULL };
+    struct restart_facts *facts = &self->forecast.facts;
+
+    if (!has_forecast(self) || !self->has_ranks || supervisor_has_succeeded(self))
+        return;
+    choose_save(self, &choice);
+    if (choice.path)
+        facts->point = point_kind_of(choice.path, choice.is_guess);
+    facts->has_several_trainings = has_several_trainings(self);
+}
+
+Wafer__ProgramExit__Basis forecast_basis(struct supervisor *self)
+{
+    if (!has_forecast(self) || !self->has_ranks)
+        return 0;
+    read_attempt(self);
+    struct restart_facts facts = self->forecast.facts;
+    if (self->exit.saved == WAFER__PROGRAM_EXIT__SAVED__BEHIND_LINK)
+        facts.point = POINT_KNOWN;
+    return restart_basis(self->attempt->spec->program, &facts);
 }
 
 Wafer__RestartForecast forecast_of_start(const struct supervisor *self)
@@ -184,7 +246,10 @@ static void log_answer(struct supervisor *self)
 
 void forecast_tick(struct supervisor *self)
 {
-    if (self->stage != STAGE_RUN || !has_forecast(self) || !is_due(self))
+    if (self->stage != STAGE_RUN || !has_forecast(self))
+        return;
+    note_unstored_save(self);
+    if (!is_due(self))
         return;
     if (!self->scans.scanner.worker.is_busy)
         read_files(self);
@@ -203,7 +268,8 @@ void forecast_tick(struct supervisor *self)
     self->has_news = true;
     const Wafer__RestartForecast *now = &self->forecast.answer;
     bool is_same = before.has_outcome && before.outcome == now->outcome &&
-                   before.has_reason == now->has_reason && before.reason == now->reason;
+                   before.has_reason == now->has_reason && before.reason == now->reason &&
+                   before.retries_failure == now->retries_failure;
     if (!is_same)
         log_answer(self);
 }

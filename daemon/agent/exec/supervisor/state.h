@@ -81,6 +81,7 @@ struct scans {
     struct scanner scanner;
     uint64_t round;      /* of the newest checkpoint */
     int64_t began_ns;    /* when the program started, by the clock of its files */
+    int64_t found_ns;    /* the last change before that; it may be within the same clock tick */
     uint64_t data_bytes; /* of the last scan */
     unsigned final_count;
     bool has_foreign_save, has_guessed, has_omitted; /* the job has got that warning */
@@ -188,6 +189,7 @@ struct supervisor {
         bool must_decide;              /* a fact has changed */
         bool has_new_point;            /* `facts.is_in_doubt` is about an earlier one */
         char *path;                    /* of the resume point, for the log; or NULL */
+        uint64_t round;                /* of the last checkpoint that was noted */
     } forecast;
     bool is_provisional; /* the agent has a ProvisionalEnd */
     struct result result;
@@ -276,6 +278,10 @@ void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *s
 void forecast_note_start(struct supervisor *self); /* once the resume point is known */
 /* The checkpoint is verified, or it can be used in place. */
 void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *checkpoint);
+/* The processes are gone, so their last save counts even without a backup. */
+void forecast_note_last_scan(struct supervisor *self);
+/* What a restart would continue from; 0: this supervisor does not know. */
+Wafer__ProgramExit__Basis forecast_basis(struct supervisor *self);
 void forecast_tick(struct supervisor *self);
 void forecast_release(struct supervisor *self);
 /* What the rule says of the restart that began this attempt. */

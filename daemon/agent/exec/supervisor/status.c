@@ -138,6 +138,7 @@ void status_send(struct supervisor *self)
         (!self->is_urgent && now_us - self->sent_us < (self->has_news ? NEWS_US : REPEAT_US)))
         return;
     describe(self, &progress, &times);
+    progress.has_basis = (progress.basis = forecast_basis(self)) != 0;
     status.progress = &progress;
     status.stalled_us = stalled_us(self, now_us) / 1000 * 1000;
     status.has_stalled_us = status.stalled_us > 0;
@@ -254,6 +255,8 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     list_changed_files(self);
     end->exit = &self->exit;
     exit_note_saved(&self->exit, WAFER__PROGRAM_EXIT__SAVED__NOTHING);
+    if (!self->result.recalled)
+        self->exit.has_basis = (self->exit.basis = forecast_basis(self)) != 0;
     /* A controller of the previous release reads this flag at Slurm's time limit. */
     SET(&self->exit, saved_guess, self->exit.saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING);
     SET(&self->usage.use, log_bytes, self->job_log.bytes);

@@ -238,6 +238,11 @@ Wafer__RetryTerms slurm_next_retry_terms(const struct hosted *attempt)
     const Wafer__ProgramExit *exit = ending.end ? ending.end->exit : NULL;
     if (!exit || ending.has_saved || exit->saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING)
         UNSET(&terms, has_no_save);
+    if (ending.end && terms.needs_save) {
+        const struct attempt_facts facts = retry_facts(&terms, ending.end, has_advanced);
+        retry_note_failed_step(&facts, ending.end->step, &terms.has_failed_step,
+                               &terms.failed_step);
+    }
     return terms;
 }
 

@@ -1,6 +1,7 @@
 #include "model/job/restart_rule.h"
 
 #include "base/duration.h"
+#include "base/minmax.h"
 
 #define CAUSE(name) WAFER__CAUSE__##name
 
@@ -9,6 +10,12 @@
 enum { KILL_SIGNAL = 9 }; /* it comes from outside, so no file is to blame */
 
 /* ---- the conditions ---- */
+
+bool basis_can_resume(Wafer__ProgramExit__Basis basis)
+{
+    return basis == WAFER__PROGRAM_EXIT__BASIS__ADAPTER ||
+           basis == WAFER__PROGRAM_EXIT__BASIS__SAVE;
+}
 
 uint32_t retry_count_failure(uint32_t failures, bool counts_all, bool has_saved)
 {
@@ -35,11 +42,38 @@ static bool is_own_failure(const struct attempt_facts *facts)
     return facts->is_program && facts->cause == CAUSE(PROGRAM);
 }
 
-/* As in Slurm, a preempted script with --no-requeue does not run again from its beginning. */
+static bool has_run(const struct attempt_facts *facts)
+{
+    return facts->has_started && !(facts->exit && facts->exit->not_started);
+}
+
+/* The option is the user's statement that a second run does harm. */
 static bool breaks_no_requeue(const Wafer__RetryTerms *terms, const struct attempt_facts *facts)
 {
-    return terms->has_requeue && facts->cause == CAUSE(PREEMPTED) && facts->has_started &&
-           facts->has_no_save && !facts->has_saved && !facts->may_have_saved;
+    if (!terms->has_requeue || !has_run(facts) || facts->cause == CAUSE(REQUEUED))
+        return false;
+    if (terms->requeue == WAFER__RETRY_TERMS__REQUEUE__NEVER)
+        return !facts->is_final || facts->has_remedy;
+    return facts->cause == CAUSE(PREEMPTED) && facts->has_no_save && !facts->has_saved &&
+           !facts->may_have_saved;
+}
+
+/* A second run from the beginning may write rows twice, or overwrite a trained model. A full vault
+ * and an outage of the systems are not the program's own failures. */
+static bool cannot_resume(const Wafer__RetryTerms *terms, const struct attempt_facts *facts)
+{
+    const Wafer__ProgramExit *exit = facts->exit;
+
+    if (!terms->needs_save || !has_run(facts) ||
+        (exit && (exit->filled_vault_disk || exit->outage)))
+        return false;
+    return facts->basis && !basis_can_resume(facts->basis);
+}
+
+static bool is_idle_restart(const struct attempt_facts *facts)
+{
+    return is_own_failure(facts) && facts->exit &&
+           facts->exit->setback == WAFER__PROGRAM_EXIT__SETBACK__IDLE_RESTART;
 }
 
 static bool is_interruption(const struct attempt_facts *facts)
@@ -59,8 +93,7 @@ static bool may_recur(const struct attempt_facts *facts)
            exit->setback != WAFER__PROGRAM_EXIT__SETBACK__TRAINING_RAISED;
 }
 
-/* Such a program most likely has a mistake in its command or code. A guessed step does not count:
- * without a save, a retry would train again and overwrite the outputs. */
+/* Such a program most likely has a mistake in its command or code. */
 static bool is_early_error(const Wafer__RetryTerms *terms, const struct attempt_facts *facts)
 {
     const Wafer__ProgramExit *exit = facts->exit;
@@ -134,6 +167,8 @@ static struct restart_decision find_row(const Wafer__RetryTerms *terms,
         return row(RESTART_HOLD, REASON_LOSS_JUMP);
     if (exit && exit->wrong_start)
         return row(RESTART_HOLD, REASON_WRONG_START);
+    if (facts->has_diverged && cannot_resume(terms, facts))
+        return row(RESTART_FAIL, REASON_CANNOT_RESUME);
     if (facts->has_diverged)
         return row(RESTART_ROLL_BACK, REASON_DIVERGENCE);
     if (is_interruption(facts))
@@ -143,7 +178,7 @@ static struct restart_decision find_row(const Wafer__RetryTerms *terms,
 
     if (is_held_by_site(terms, facts))
         return row(RESTART_HOLD, REASON_SITE_HOLDS);
-    if (terms->needs_save && facts->repeats_idle)
+    if (terms->needs_save && is_idle_restart(facts))
         return row(give_up, REASON_IDLE_RESTART);
     if (terms->needs_save && facts->repeats_error)
         return row(give_up, REASON_REPEATED_ERROR);
@@ -151,6 +186,8 @@ static struct restart_decision find_row(const Wafer__RetryTerms *terms,
         return row(give_up, REASON_OVER_LIMIT);
     if (is_early_error(terms, facts))
         return row(give_up, REASON_EARLY_ERROR);
+    if (is_own_failure(facts) && cannot_resume(terms, facts))
+        return row(give_up, REASON_CANNOT_RESUME);
     if (!exceeds_retries(terms, facts))
         return row(RESTART_RETRY, REASON_FAILURE);
     if (facts->may_have_saved && !terms->counts_all)
@@ -170,6 +207,19 @@ struct restart_decision restart_decide(const Wafer__RetryTerms *terms,
             ? retry_count_failure(terms->failures, terms->counts_all, facts->has_saved)
             : terms->failures;
     return decision;
+}
+
+void retry_note_failed_step(const struct attempt_facts *facts, uint64_t step,
+                            protobuf_c_boolean *has_failed_step, uint64_t *failed_step)
+{
+    if (facts->has_saved || facts->may_have_saved || (facts->exit && facts->exit->stepped)) {
+        *has_failed_step = false;
+        *failed_step = 0;
+    }
+    if (is_own_failure(facts) && has_run(facts)) {
+        *has_failed_step = true;
+        *failed_step = max_u64(*failed_step, step);
+    }
 }
 
 bool restart_is_automatic(struct restart_decision decision)

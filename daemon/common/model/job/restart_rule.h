@@ -5,7 +5,7 @@
  * its site, which the controller sends with each start. A *retry* counts against retry.max, and a
  * *requeue* does not.
  *
- * wafer-restart(7) has the same rows as restart_decide(), in the same order. Pure. */
+ * "When a job restarts" in wafer-saves(7) has the rows of find_row(), in the same order. Pure. */
 #ifndef WAFERD_MODEL_JOB_RESTART_RULE_H
 #define WAFERD_MODEL_JOB_RESTART_RULE_H
 
@@ -22,8 +22,9 @@ struct attempt_facts {
     bool has_started; /* false: the launch was refused */
     bool is_final;    /* the cause ends the job, as a success, a time limit or retry.never does */
     bool has_saved;   /* the attempt has a new save, or was a replica that became ready */
-    bool may_have_saved; /* the verification of such a save has not ended */
-    bool has_no_save;    /* nor has any earlier attempt */
+    bool may_have_saved;             /* the verification of such a save has not ended */
+    bool has_no_save;                /* nor has any earlier attempt */
+    Wafer__ProgramExit__Basis basis; /* 0: unknown */
 
     /* Only the controller knows these. */
     bool has_successor; /* the script has submitted a job that continues its work */
@@ -32,7 +33,6 @@ struct attempt_facts {
     bool has_diverged;
     bool is_excused;    /* the controller was away, the spool was full, or the GPU was in use */
     bool repeats_error; /* it counted from the beginning, and failed as the previous attempt did */
-    bool repeats_idle;  /* it did nothing, as the previous attempt did */
 };
 
 enum restart_action {
@@ -63,6 +63,7 @@ enum restart_reason {
     REASON_REPEATED_ERROR,
     REASON_EARLY_ERROR,
     REASON_OVER_LIMIT,
+    REASON_CANNOT_RESUME,
     REASON_RETRY_LIMIT,
     REASON_UNVERIFIED_SAVE, /* the retries are used up, unless that save is good */
     REASON_FAILURE,
@@ -81,6 +82,10 @@ struct restart_decision restart_decide(const Wafer__RetryTerms *terms,
 /* Whether the job starts again without a person's command. */
 bool restart_is_automatic(struct restart_decision decision);
 
+bool basis_can_resume(Wafer__ProgramExit__Basis basis);
+/* RetryTerms.failed_step and its has_ flag, which the end of an attempt at `step` changes. */
+void retry_note_failed_step(const struct attempt_facts *facts, uint64_t step,
+                            protobuf_c_boolean *has_failed_step, uint64_t *failed_step);
 /* The job's count of failures after one more. */
 uint32_t retry_count_failure(uint32_t failures, bool counts_all, bool has_saved);
 /* Whether the set of causes, with the bits 1 << cause, has this one. */

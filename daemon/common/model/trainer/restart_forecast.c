@@ -9,6 +9,7 @@
 
 #define OUTCOME(name) WAFER__RESTART_FORECAST__OUTCOME__##name
 #define REASON(name)  WAFER__RESTART_FORECAST__REASON__##name
+#define BASIS(name)   WAFER__PROGRAM_EXIT__BASIS__##name
 #define NO_REASON     ((Wafer__RestartForecast__Reason)0)
 
 #define RESUME_ARGS  "--resume-args 'OPTION ${WAFER_RESUME_FROM}'"
@@ -62,7 +63,8 @@ static const struct {
     [REASON(HIGHER_SAVE)] = { "its newer saves have lower numbers", NULL,
                               "make a resumed program continue the numbers of its saves" },
     [REASON(NO_RETRY)] = { "no retry is left", NULL,
-                           "the job's key retry and the site's recovery policy set that limit" },
+                           "the job's key retry, --no-requeue and the site's recovery policy set "
+                           "that limit" },
 };
 
 /* ---- the rule ---- */
@@ -119,8 +121,27 @@ static Wafer__RestartForecast__Reason why_not_given(const Wafer__Program *progra
     return awaits_loop(program, facts) ? REASON(NO_LOOP) : REASON(NO_RESUME_OPTION);
 }
 
-/* Whether the job would start again if the attempt ended now with this cause. */
-static bool would_restart(const struct restart_facts *facts, Wafer__Cause cause)
+Wafer__ProgramExit__Basis restart_basis(const Wafer__Program *program,
+                                        const struct restart_facts *facts)
+{
+    bool awaits_known_adapter = facts->adapter == ADAPTER_WAITING && facts->adapter_has_run;
+    bool is_given = resuming_gives_save(program);
+
+    if (adapter_chooses(program, facts) || awaits_known_adapter || facts->point == POINT_OF_LOOP)
+        return BASIS(ADAPTER);
+    if (facts->point == POINT_NONE)
+        return BASIS(NO_SAVE);
+    if (facts->has_ignored_save)
+        return BASIS(IGNORED_SAVE);
+    if (facts->has_several_trainings && !is_given)
+        return BASIS(SEVERAL_TRAININGS);
+    return facts->point == POINT_GUESSED && !is_given ? BASIS(GUESSED_SAVE) : BASIS(SAVE);
+}
+
+/* Whether the job would start again if the attempt ended now with this cause. A failure of the
+ * program is taken to follow a step. */
+static bool would_restart(const Wafer__Program *program, const struct restart_facts *facts,
+                          Wafer__Cause cause)
 {
     if (!facts->terms)
         return true;
@@ -130,17 +151,18 @@ static bool would_restart(const struct restart_facts *facts, Wafer__Cause cause)
         .has_started = true,
         .is_final = cause_is_among(cause, facts->terms->fatal_causes),
         .has_saved = facts->has_saved,
+        .basis = restart_basis(program, facts),
     };
     return restart_is_automatic(restart_decide(facts->terms, &end));
 }
 
-Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
-                                        const struct restart_facts *facts)
+static Wafer__RestartForecast forecast_crash(const Wafer__Program *program,
+                                             const struct restart_facts *facts)
 {
     bool is_adapted = adapter_chooses(program, facts);
     bool is_given = resuming_gives_save(program);
 
-    if (!would_restart(facts, WAFER__CAUSE__SYSTEM_FAILED))
+    if (!would_restart(program, facts, WAFER__CAUSE__SYSTEM_FAILED))
         return answer(OUTCOME(NO_RESTART), REASON(NO_RETRY), 0);
     if (facts->point == POINT_NONE || (is_adapted && !facts->adapter_has_save))
         return answer(OUTCOME(FROM_BEGINNING), why_no_save(program, facts), 0);
@@ -159,6 +181,17 @@ Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
     if (!is_given)
         return answer(outcome, why_not_given(program, facts), facts->step);
     return answer(outcome, resuming_omits_path(program) ? REASON(NO_PATH) : NO_REASON, facts->step);
+}
+
+Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
+                                        const struct restart_facts *facts)
+{
+    Wafer__RestartForecast forecast = forecast_crash(program, facts);
+
+    if (facts->terms)
+        SET(&forecast, retries_failure,
+            !facts->is_in_doubt && would_restart(program, facts, WAFER__CAUSE__PROGRAM));
+    return forecast;
 }
 
 /* ---- its text ---- */
@@ -205,8 +238,14 @@ char *restart_forecast_text(const Wafer__RestartForecast *forecast, const char *
 {
     owned(free) char *outcome = describe_outcome(forecast);
     owned(free) char *reason = restart_forecast_reason(forecast, directory);
+    bool differs = forecast->has_retries_failure &&
+                   forecast->retries_failure == (forecast->outcome == OUTCOME(NO_RESTART));
 
-    return text_format("%s%s", outcome, reason);
+    return text_format("%s%s%s", outcome, reason,
+                       !differs ? ""
+                       : forecast->retries_failure
+                           ? "; a failure of the program itself is retried"
+                           : "; a failure of the program itself is not retried");
 }
 
 const char *restart_forecast_advice(const Wafer__RestartForecast *forecast)

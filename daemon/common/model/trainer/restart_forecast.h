@@ -23,16 +23,21 @@ struct restart_facts {
     bool is_outdated;      /* a newer save has a lower number */
     enum adapter_state adapter;
     bool adapter_saves_elsewhere; /* than in the output directory */
+    bool adapter_has_run;         /* in an earlier attempt */
     bool adapter_has_save;        /* one that it would load */
     bool has_directory;     /* Waferd backs up a directory that the job names or has written to */
     bool has_patterns;      /* checkpoint.saves */
     bool has_foreign_saves; /* the job's framework does not know them */
     bool has_ignored_save;  /* this attempt had a save, and counts from the beginning */
     bool has_continued;     /* this attempt had a save, and continues from its step */
-    bool has_saved;         /* this attempt has a new save */
+    bool has_several_trainings;     /* this attempt has saved them in different directories */
+    bool has_saved;                 /* this attempt has a new save */
     const Wafer__RetryTerms *terms; /* NULL: no limit is known */
 };
 
+/* What a restart would continue from. */
+Wafer__ProgramExit__Basis restart_basis(const Wafer__Program *program,
+                                        const struct restart_facts *facts);
 /* The result has no text. `program` is the one that runs in the current pool. */
 Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
                                         const struct restart_facts *facts);

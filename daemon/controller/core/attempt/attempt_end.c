@@ -686,7 +686,6 @@ static void decide_sequel(struct core *core, struct job *job, struct end *end)
         .has_diverged = ending->trouble && keeps_cause,
         .is_excused = (ending->is_gpu_in_use || ending->is_excused) && keeps_cause,
         .repeats_error = setback_repeats_error(job, ending->exit),
-        .repeats_idle = setback_repeats_idle(job, ending->exit),
     };
     retries_describe_saves(core, job, &end->facts);
     const Wafer__RetryTerms terms = retries_terms(core, job, end->cause, end->facts.has_started);
@@ -745,6 +744,8 @@ static void add_attempt_to_job(struct core *core, struct job *job, struct end *e
         decided.signal = 0; /* Waferd sent the signal to stop the job */
     end->next = job->state;
     close_attempt(core, job, &decided, &end->over->state, &end->next, &end->outcome, &end->used);
+    retry_note_failed_step(&end->facts, end->outcome.step, &end->used.has_failed_step,
+                           &end->used.failed_step);
     pace_close_attempt(core, job, &end->pace, &end->used);
     end->result = result_after(job, &end->next, false);
     end->unstored = result_unstored_text(&end->result);

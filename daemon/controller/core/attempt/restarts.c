@@ -104,6 +104,18 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
 
 /* ---- the decision ---- */
 
+static const char *why_it_cannot_resume(Wafer__ProgramExit__Basis basis)
+{
+    switch (basis) {
+    case WAFER__PROGRAM_EXIT__BASIS__GUESSED_SAVE:
+        return "its save is only a guess, and it has no --resume-args";
+    case WAFER__PROGRAM_EXIT__BASIS__IGNORED_SAVE: return "it seems not to have loaded its save";
+    case WAFER__PROGRAM_EXIT__BASIS__SEVERAL_TRAININGS:
+        return "it has saved several trainings, and may repeat the finished ones";
+    default: return "Waferd knows no save of it";
+    }
+}
+
 char *restart_describe(const struct job *job, const struct attempt_facts *facts,
                        struct restart_decision decision)
 {
@@ -111,7 +123,15 @@ char *restart_describe(const struct job *job, const struct attempt_facts *facts,
     case REASON_NO_REQUEUE:
         return text_copy("the script has --no-requeue, so it does not run again");
     case REASON_IDLE_RESTART:
-        return text_copy("the previous restart did the same, so the job's retries are used up");
+        return text_format("another retry would do the same; make the program continue from its "
+                           "save, and run 'wafer resume %s'",
+                           job_label(&job->state).text);
+    case REASON_CANNOT_RESUME:
+        if (decision.action != RESTART_FAIL)
+            return NULL;
+        return text_format("the program is not retried, because %s; if it can safely run again, "
+                           "run 'wafer resume %s', or submit it with --set retry.max=3",
+                           why_it_cannot_resume(facts->basis), job_label(&job->state).text);
     case REASON_REPEATED_ERROR:
         return text_copy("the program trained from the beginning again and failed at the same "
                          "step, so its retries are used up");
@@ -129,6 +149,8 @@ void restart_note_forecast(struct job *job, const Wafer__RestartForecast *foreca
     progress->after_crash.outcome = is_known ? forecast->outcome : 0;
     progress->after_crash.reason = is_known && forecast->has_reason ? forecast->reason : 0;
     progress->after_crash.step = is_known ? forecast->step : 0;
+    progress->after_crash.has_retries_failure = is_known && forecast->has_retries_failure;
+    progress->after_crash.retries_failure = is_known && forecast->retries_failure;
 }
 
 Wafer__RestartForecast *restart_view_forecast(const struct job *job, const char *directory)
@@ -143,6 +165,8 @@ Wafer__RestartForecast *restart_view_forecast(const struct job *job, const char 
         SET(view, reason, progress->after_crash.reason);
     if (progress->after_crash.step)
         SET(view, step, progress->after_crash.step);
+    if (progress->after_crash.has_retries_failure)
+        SET(view, retries_failure, progress->after_crash.retries_failure);
     view->text = restart_forecast_text(view, directory);
     view->advice = text_copy(restart_forecast_advice(view));
     return view;

@@ -9,6 +9,9 @@
 #include "core/slurm/slurm_requeue.h"
 #include "model/attempt_files.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
+
+#define BASIS(name) WAFER__PROGRAM_EXIT__BASIS__##name
 
 enum { OLDER_SAVES = 2 }; /* that a program is given once its retries are used up */
 
@@ -56,23 +59,49 @@ static void set_launch_terms(const struct core *core, const struct job *job,
     terms->max = terms->system_max;
 }
 
-static void set_attempt_terms(const struct core *core, const struct job *job,
+/* 0: the job is not a script with --no-requeue. Resume arguments and a framework say that a second
+ * run continues the first. */
+static Wafer__RetryTerms__Requeue requeue_of(const struct job *job)
+{
+    const Wafer__Program *program = job->spec->message->program;
+
+    if (!program->batch || job->spec->terms.retry_max)
+        return 0;
+    return program->n_resume_args || program->framework_rules
+               ? WAFER__RETRY_TERMS__REQUEUE__WITH_SAVE
+               : WAFER__RETRY_TERMS__REQUEUE__NEVER;
+}
+
+static bool needs_save(const struct core *core, const struct job *job, Wafer__Cause cause)
+{
+    const Wafer__DivergenceSpec *divergence = job->spec->message->divergence;
+
+    if (cause == WAFER__CAUSE__NAN_LOSS && divergence &&
+        (divergence->has_nan || divergence->has_max))
+        return false;
+    return !job->spec->terms.asks_for_retries && !job_is_replica(core, job);
+}
+
+static void set_attempt_terms(const struct core *core, const struct job *job, Wafer__Cause cause,
                               Wafer__RetryTerms *terms)
 {
-    const Wafer__JobSpec *spec = job->spec->message;
+    const Wafer__UsedState *used = job_used(&job->state);
 
     SET(terms, failures, job->state.failures);
     SET(terms, counts_all, job->spec->terms.retry_counts_all);
-    if (!spec->program)
+    if (!job->spec->message->program)
         return;
     SET(terms, extra_tries, extra_tries(core, job));
-    SET(terms, needs_save, !spec->retry);
+    SET(terms, needs_save, needs_save(core, job, cause));
+    if (terms->needs_save && used->has_failed_step)
+        SET(terms, failed_step, used->failed_step);
     SET(terms, has_no_save, has_no_save(job));
-    SET(terms, is_first_try, terms->needs_save && terms->has_no_save && is_first_try(job));
-    if (move_is_on_trial(core, job, job_used(&job->state)))
+    SET(terms, is_first_try,
+        !job->spec->terms.asks_for_retries && terms->has_no_save && is_first_try(job));
+    if (move_is_on_trial(core, job, used))
         SET(terms, may_go_back, true);
-    if (spec->program->batch && !job->spec->terms.retry_max)
-        SET(terms, requeue, WAFER__RETRY_TERMS__REQUEUE__WITH_SAVE);
+    if (requeue_of(job))
+        SET(terms, requeue, requeue_of(job));
 }
 
 Wafer__RetryTerms retries_terms(const struct core *core, const struct job *job, Wafer__Cause cause,
@@ -87,7 +116,7 @@ Wafer__RetryTerms retries_terms(const struct core *core, const struct job *job, 
     SET(&terms, system_is_held, rule->action == RECOVERY_HOLD);
     SET(&terms, moves_at_limit, fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) != NULL);
     if (has_started)
-        set_attempt_terms(core, job, &terms);
+        set_attempt_terms(core, job, cause, &terms);
     else
         set_launch_terms(core, job, &terms);
     return terms;
@@ -124,6 +153,24 @@ Wafer__RetryTerms retries_terms_for_agent(const struct core *core, const struct 
     return terms;
 }
 
+/* ---- the saves ---- */
+
+/* The supervisor knows best. Slurm may have killed it, though, and its last report may be old. */
+static Wafer__ProgramExit__Basis basis_after(const struct job *job,
+                                             const struct attempt_facts *facts)
+{
+    Wafer__ProgramExit__Basis reported = job_progress(job)->basis;
+
+    if (facts->exit && facts->exit->has_basis)
+        return facts->exit->basis;
+    if (reported && reported != BASIS(NO_SAVE))
+        return reported;
+    if (facts->has_saved || facts->may_have_saved || !facts->has_no_save)
+        return BASIS(SAVE);
+    return !reported && framework_adapter(job->spec->message->program) ? BASIS(ADAPTER)
+                                                                       : BASIS(NO_SAVE);
+}
+
 void retries_describe_saves(const struct core *core, const struct job *job,
                             struct attempt_facts *facts)
 {
@@ -131,6 +178,20 @@ void retries_describe_saves(const struct core *core, const struct job *job,
         checkpoint_advances(job) || exit_has_progress(facts->exit) || replica_was_ready(core, job);
     facts->may_have_saved = facts->has_started && checkpoint_may_advance(job);
     facts->has_no_save = has_no_save(job);
+    if (facts->is_program)
+        facts->basis = basis_after(job, facts);
+}
+
+bool retries_may_interrupt(const struct core *core, const struct job *job)
+{
+    Wafer__ProgramExit__Basis reported = job_progress(job)->basis;
+
+    if (!job->spec->message->program || !job_has_systems(job) || !job->state.has_started_us ||
+        job_is_replica(core, job))
+        return true;
+    if (requeue_of(job) == WAFER__RETRY_TERMS__REQUEUE__NEVER)
+        return false;
+    return reported ? basis_can_resume(reported) : !has_no_save(job);
 }
 
 /* ---- the counts ---- */

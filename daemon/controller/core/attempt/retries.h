@@ -14,6 +14,9 @@ Wafer__RetryTerms retries_terms_for_agent(const struct core *core, const struct 
 /* What the job's checkpoints add to `facts`, which must have its exit. */
 void retries_describe_saves(const struct core *core, const struct job *job,
                             struct attempt_facts *facts);
+/* Whether Waferd may stop the job for a voluntary move, because the job would lose no work that it
+ * cannot repeat safely. */
+bool retries_may_interrupt(const struct core *core, const struct job *job);
 
 /* Count the end of the attempt in `next`, which is the job's state after it. */
 void retries_count(const struct job *job, const struct attempt_facts *facts,

@@ -14,7 +14,6 @@
 #include "core/placement/sharing.h"
 #include "model/attempt_files.h"
 #include "model/message.h"
-#include "model/trainer/command_line.h"
 #include "model/trainer/framework.h"
 
 #define FIRST_WAIT_US      (10 * SECOND_US)
@@ -153,13 +152,6 @@ bool setback_repeats_error(const struct job *job, const Wafer__ProgramExit *exit
            exit->code == used->error_code && exit->own_step == used->error_step;
 }
 
-bool setback_repeats_idle(const struct job *job, const Wafer__ProgramExit *exit)
-{
-    bool follows_one = job_used(&job->state)->idle_restart_attempt + 1 == job->state.attempt;
-
-    return reported_by(exit) == REPORTED(IDLE_RESTART) && follows_one;
-}
-
 /* A start, a move or a release clears launch_refusals, and so begins a new count. */
 static uint32_t failed_boots(const struct job *job)
 {
@@ -231,21 +223,6 @@ static Wafer__Program program_in_pool(const struct job *job)
     return program;
 }
 
-/* Whether the retries that a job has asked for get RANK again. Its program has failed without that
- * variable too, so it may need it: init_process_group() may first have found its port in use. */
-static bool may_need_rank(const struct job *job, const struct ending *ending)
-{
-    const Wafer__ProgramExit *exit = ending->exit;
-    bool has_omitted_rank = job_used(&job->state)->past_setbacks & REPORTED(DISTRIBUTED_FAILED);
-
-    if (!has_omitted_rank || !job->spec->message->retry || !exit ||
-        ending->cause != WAFER__CAUSE__PROGRAM)
-        return false;
-    Wafer__Program program = program_in_pool(job);
-    bool has_trained = exit->stepped || exit_has_progress(exit) || checkpoint_has_progress(job);
-    return !has_trained && !framework_adapter(&program);
-}
-
 void setback_close_attempt(const struct core *core, const struct job *job,
                            const struct ending *ending, Wafer__UsedState *used)
 {
@@ -259,10 +236,6 @@ void setback_close_attempt(const struct core *core, const struct job *job,
     }
     if (reported_by(exit))
         SET(used, past_setbacks, used->past_setbacks | reported_by(exit));
-    if (may_need_rank(job, ending))
-        SET(used, past_setbacks, used->past_setbacks & ~REPORTED(DISTRIBUTED_FAILED));
-    if (reported_by(exit) == REPORTED(IDLE_RESTART))
-        SET(used, idle_restart_attempt, job->state.attempt);
     if (exit && exit->filled_run_dir)
         SET(used, runs_on_node, true);
     /* A script may reject the arguments or need them, so failed starts alternate. */
@@ -289,35 +262,29 @@ unsigned setbacks_count_added_variables(uint32_t set)
 }
 
 /* The supervisor fails an attempt that exits with 0 only if another one will follow. Each of these
- * setbacks gives a job one more attempt in its life. Without an adapter, only a direct Python
- * command gets one, because a shell script may have done other work before it failed. */
+ * setbacks gives a job with an adapter one more attempt in its life. */
 void setback_describe_start(const struct core *core, const struct job *job, Wafer__StartJob *start)
 {
     if (!job->spec->message->program || job_is_replica(core, job))
         return;
     Wafer__Program program = program_in_pool(job);
     uint32_t past = job_used(&job->state)->past_setbacks, retried = REPORTED(TRAINING_RAISED);
-    uint32_t possible = framework_adapter(&program) ? UINT32_MAX
-                        : command_line_is_direct_python(&program, NULL)
-                            ? REPORTED(DISTRIBUTED_FAILED)
-                            : 0;
 
-    if (!possible)
+    if (!framework_adapter(&program)) {
+        if (past & REPORTED(DISTRIBUTED_FAILED)) /* a stored job stays without RANK */
+            SET(start, past_setbacks, REPORTED(DISTRIBUTED_FAILED));
         return;
+    }
     const Wafer__RetryTerms terms = retries_terms_for_agent(core, job);
     /* Only the adapter can read the save of a loop. */
     bool needs_adapter = framework_adapts_loops(&program) &&
                          (job->state.resume_step || checkpoint_has_progress(job));
-    bool may_restart = !program.interactive && setback_may_start_again(core, job);
-    /* A job that has saved with RANK keeps it. */
-    if (may_restart && !checkpoint_has_progress(job))
-        retried |= REPORTED(DISTRIBUTED_FAILED);
     if (!framework_may_omit_adapter(&program))
         past &= ~REPORTED(IMPORT_FAILED);
-    else if (may_restart && !needs_adapter)
+    else if (!program.interactive && setback_may_start_again(core, job) && !needs_adapter)
         retried |= REPORTED(IMPORT_FAILED);
-    SET(start, past_setbacks, past & possible);
-    SET(start, retried_setbacks, retried & possible & retry_allowed_setbacks(&terms) & ~past);
+    SET(start, past_setbacks, past);
+    SET(start, retried_setbacks, retried & retry_allowed_setbacks(&terms) & ~past);
 }
 
 /* Releasing the job accepts the directory. `used` borrows the result, which the caller frees. */

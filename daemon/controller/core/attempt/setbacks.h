@@ -42,7 +42,6 @@ void setback_close_attempt(const struct core *core, const struct job *job,
 /* Whether a restart has trained from the beginning, and failed as the previous attempt did. `exit`
  * may be NULL. */
 bool setback_repeats_error(const struct job *job, const Wafer__ProgramExit *exit);
-bool setback_repeats_idle(const struct job *job, const Wafer__ProgramExit *exit);
 /* False: the ordinary rules for retries apply. */
 bool setback_has_own_sequel(enum setback setback);
 /* Otherwise, record the end of the attempt and what follows. `next` is the job's state after it. */

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/attempt/attempts.h"
+#include "core/attempt/retries.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 #include "core/usage/quotas.h"
@@ -63,7 +64,7 @@ void straggler_leave(struct core *core, struct job *job)
     uint32_t count;
 
     if (job->state.state != WAFER__JOB__STATE__RUNNING || !progress->has_eta ||
-        !progress->has_times)
+        !progress->has_times || !retries_may_interrupt(core, job))
         return;
     const struct system *system = slowest(core, job, &count);
     /* Whoever left it and has it again found no place without it. */

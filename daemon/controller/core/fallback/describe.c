@@ -238,6 +238,8 @@ static char *explain_recall(const struct core *core, const struct job *job)
         buffer_format(&text, "the job returns at its turn in pool %s", job->spec->terms.queue);
     if (verdict.when == RECALL_AFTER_RECOVERY)
         append_recovery(&text, core, job, verdict.recovers_us);
+    else if (verdict.when == RECALL_ONCE_RESUMABLE)
+        buffer_append_text(&text, " only if its program can resume, which it now cannot");
     else if (verdict.when == RECALL_AT_SAVE)
         buffer_append_text(&text, " after its next save, because it cannot save at a stop");
     else if (verdict.when >= RECALL_AT_TURN)

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "core/attempt/attempts.h"
+#include "core/attempt/retries.h"
 #include "core/explain/view.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
@@ -83,7 +84,8 @@ static char *judge_running(const struct core *core, const struct job *job, const
     double late_s = seconds(core->now_us) + here_s - seconds(job->spec->terms.deadline_us);
     double cost = cost_of(attempt_price(core, job), job->state.n_systems, here_s);
 
-    if (job->state.state != WAFER__JOB__STATE__RUNNING || !job_progress(job)->has_eta)
+    if (job->state.state != WAFER__JOB__STATE__RUNNING || !job_progress(job)->has_eta ||
+        !retries_may_interrupt(core, job))
         return NULL;
     *ret_cause = WAFER__CAUSE__DEADLINE;
     if (watches_deadline(core, job) && late_s > 0 && modelled_s(core, job, other, 0) < here_s)

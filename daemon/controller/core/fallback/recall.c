@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/program_reports.h"
+#include "core/attempt/retries.h"
 #include "core/attempt/storing.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
@@ -70,6 +71,8 @@ struct recall_verdict recall_judge(const struct core *core, const struct job *jo
         verdict.when = RECALL_NO_REASON;
     else if (!needs_home && !has_recovered)
         verdict.when = RECALL_AFTER_RECOVERY;
+    else if (!retries_may_interrupt(core, job))
+        verdict.when = RECALL_ONCE_RESUMABLE;
     else if (should_await_save(core, job, &verdict.fit))
         verdict.when = RECALL_AT_SAVE;
     else if (has_spare_margins(&verdict.fit, 1) || !pace_has_known_end(job))
@@ -183,14 +186,19 @@ static void follow_health(struct core *core, struct job *job)
     effect_changed(core, job);
 }
 
-static void warn_of_limit(struct core *core, struct job *job, const struct fit *fit)
+static void warn_of_limit(struct core *core, struct job *job, const struct recall_verdict *verdict)
 {
+    const struct fit *fit = &verdict->fit;
     const char *home = job->spec->terms.queue;
+    owned(free) char *obstacle =
+        verdict->when == RECALL_ONCE_RESUMABLE
+            ? text_copy("its program cannot resume; to start it again there")
+            : text_format("pool %s cannot start it yet; to stop the job and wait there", home);
     owned(free) char *text = text_format(
         "the job needs about %s in pool %s or %s in pool %s, and has %s of its time limit left; "
-        "pool %s cannot start it yet; to stop the job and wait there, run 'wafer return %s'",
+        "%s, run 'wafer return %s'",
         figure_seconds(fit->away_s).text, job_queue(job), figure_seconds(fit->home_s).text, home,
-        figure_seconds(fit->left_s).text, home, job_label(&job->state).text);
+        figure_seconds(fit->left_s).text, obstacle, job_label(&job->state).text);
 
     job_progress_change(job)->recall.has_warned = true;
     program_warn(core, job, text);
@@ -208,13 +216,14 @@ void recall_review(struct core *core, struct job *job)
     recall->has_new_save = recall->due_us && stop_loss_saved_step(job) > recall->saved_step;
     recall->saved_step = stop_loss_saved_step(job);
     struct recall_verdict verdict = recall_judge(core, job);
-    recall->due_us = verdict.when < RECALL_AT_SAVE ? 0 : recall->due_us ?: core->now_us;
+    recall->due_us = verdict.when < RECALL_ONCE_RESUMABLE ? 0 : recall->due_us ?: core->now_us;
     recall->has_place = verdict.when >= RECALL_AT_TURN;
 
     if (verdict.when == RECALL_NOW)
         stop(core, job, &verdict);
     else if (recall->has_place != had_place)
         waiters_change_role(core, job);
-    else if (had_place && !has_spare_margins(&verdict.fit, 1) && !recall->has_warned)
-        warn_of_limit(core, job, &verdict.fit);
+    else if ((had_place || verdict.when == RECALL_ONCE_RESUMABLE) &&
+             !has_spare_margins(&verdict.fit, 1) && !recall->has_warned)
+        warn_of_limit(core, job, &verdict);
 }

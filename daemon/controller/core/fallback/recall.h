@@ -15,6 +15,7 @@ struct recall_verdict {
         RECALL_FORBIDDEN,      /* by `obstacle` */
         RECALL_NO_REASON,      /* `fit` gives none, and return_after does not apply */
         RECALL_AFTER_RECOVERY, /* home has not been healthy for return_after */
+        RECALL_ONCE_RESUMABLE, /* its program could not continue after a stop */
         RECALL_AT_SAVE,        /* a stop would lose steps */
         RECALL_AT_TURN,
         RECALL_NOW, /* the job stops, and waits at home */

@@ -257,8 +257,10 @@ struct progress {                 /* live */
     bool cannot_save;     /* as in Progress */
     struct {
         uint8_t outcome, reason; /* as in RestartForecast; 0: none */
+        bool has_retries_failure, retries_failure;
         uint64_t step;
     } after_crash;
+    Wafer__ProgramExit__Basis basis; /* as in Progress; 0: none */
     int64_t loss_micro, samples_per_s_micro, eta_us;
     int64_t eta_since_us;                 /* when eta_us last changed */
     double exact_loss;                    /* 0: only loss_micro is known */

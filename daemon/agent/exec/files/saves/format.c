@@ -701,3 +701,50 @@ const struct save *listing_predecessor(const struct listing *listing, const stru
     }
     return found;
 }
+
+/* ---- several trainings ---- */
+
+/* Such as `step-100`, but not a trial such as `lr0.1_epochs10`. */
+static bool is_step_directory(const char *name)
+{
+    return fnmatch("?(global[-_])@(checkpoint|ckpt|snapshot|step|iter|epoch)?([-_=.])+([0-9])",
+                   name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
+/* The directory of a save's training. `step-100/model.pt`, `rank1/last.pt` and `best/last.pt` are
+ * of the training in their parent. The caller frees it. */
+static char *training_directory(struct format *format, const struct save *save)
+{
+    const char *path = without_prefix(save->path);
+    char *directory = text_copy_length(path, (size_t)(basename(path) - path));
+
+    while (*directory) {
+        directory[strlen(directory) - 1] = '\0';
+        char *name = basename(directory);
+        bool is_rank =
+            strpbrk(name, DIGITS) && name_numbers_read(name, 0, SIZE_MAX, 0).has_only_ranks;
+        if (!is_rank && !is_of_kind(format, RESULT, name) && !is_step_directory(name))
+            break;
+        *name = '\0';
+    }
+    return directory;
+}
+
+bool format_has_several_trainings(struct format *format, const struct listing *listing,
+                                  int64_t since_ns)
+{
+    owned(free) char *deepest = NULL;
+
+    for (size_t i = 0; i < listing->count && listing->items[i].modified_ns >= since_ns; i++) {
+        if (listing->items[i].certainty == SAVE_ANNOUNCED) /* they are one series */
+            return false;
+        owned(free) char *directory = training_directory(format, &listing->items[i]);
+        if (!*directory || (deepest && path_is_within(deepest, directory)))
+            continue;
+        if (deepest && !path_is_within(directory, deepest))
+            return true;
+        free(deepest);
+        deepest = TAKE(directory);
+    }
+    return false;
+}

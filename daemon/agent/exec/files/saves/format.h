@@ -80,6 +80,11 @@ int64_t listing_time_of(const struct listing *listing, const char *path);
 /* The next lower save of the same series that is whole, or NULL. */
 const struct save *listing_predecessor(const struct listing *listing, const struct save *save);
 
+/* Whether the saves since `since_ns` are those of several trainings, each with its own directory.
+ */
+bool format_has_several_trainings(struct format *format, const struct listing *listing,
+                                  int64_t since_ns);
+
 /* Add an entry of `files`, with its contents if it is a directory. */
 void save_add(struct save *save, const struct file_index *files, struct indexed_file *entry);
 void save_donep(struct save *save);
