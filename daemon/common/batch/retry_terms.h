@@ -1,11 +1,11 @@
-/* retry_terms — which decisions of model/job/restart_rule.h an agent in Slurm carries out while the
+/* retry_terms — which decisions of model/trainer/restart_rule.h an agent in Slurm carries out while the
  * controller is away, and how the terms change for its next attempt.
  *
  * tests/core/test_restart_rule.c compares the agent's verdict with the core's action. Pure. */
 #ifndef WAFERD_BATCH_RETRY_TERMS_H
 #define WAFERD_BATCH_RETRY_TERMS_H
 
-#include "model/job/restart_rule.h"
+#include "model/trainer/restart_rule.h"
 
 /* In RetryTerms.extra_tries: a save may yet reset the job's failures, so no count ends the job. */
 #define RETRY_TRIES_OPEN UINT32_MAX

@@ -63,7 +63,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/job/list_filter.c daemon/common/model/job/list_filter.h \
   daemon/common/model/job/outputs.c daemon/common/model/job/outputs.h \
   daemon/common/model/job/program.c daemon/common/model/job/program.h \
-  daemon/common/model/job/restart_rule.c daemon/common/model/job/restart_rule.h \
   daemon/common/model/job/transformer.c daemon/common/model/job/transformer.h \
   daemon/common/model/pilot/pilot.c daemon/common/model/pilot/pilot.h \
   daemon/common/model/pilot/pilot_check.c \
@@ -76,4 +75,5 @@ libmodel_a_SOURCES = \
   daemon/common/model/trainer/fallback_size.c daemon/common/model/trainer/fallback_size.h \
   daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
   daemon/common/model/trainer/restart_forecast.c daemon/common/model/trainer/restart_forecast.h \
+  daemon/common/model/trainer/restart_rule.c daemon/common/model/trainer/restart_rule.h \
   daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h

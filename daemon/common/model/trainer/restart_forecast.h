@@ -6,7 +6,7 @@
 #ifndef WAFERD_MODEL_TRAINER_RESTART_FORECAST_H
 #define WAFERD_MODEL_TRAINER_RESTART_FORECAST_H
 
-#include "model/job/restart_rule.h"
+#include "model/trainer/restart_rule.h"
 #include "model/trainer/resuming.h"
 #include "view.pb-c.h"
 

@@ -6,7 +6,7 @@
 #define WAFERD_CORE_ATTEMPT_RESTARTS_H
 
 #include "core/state/state.h"
-#include "model/job/restart_rule.h"
+#include "model/trainer/restart_rule.h"
 
 enum { KEPT_STARTS_MAX = 8 }; /* a job that is preempted every hour must not fill its quota */
 

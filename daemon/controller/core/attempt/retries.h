@@ -1,9 +1,9 @@
-/* retries — the terms and the counts that model/job/restart_rule.h needs from the core. */
+/* retries — the terms and the counts that model/trainer/restart_rule.h needs from the core. */
 #ifndef WAFERD_CORE_ATTEMPT_RETRIES_H
 #define WAFERD_CORE_ATTEMPT_RETRIES_H
 
 #include "core/state/state.h"
-#include "model/job/restart_rule.h"
+#include "model/trainer/restart_rule.h"
 
 /* The terms for an attempt that has ended with `cause`. Without `has_started`, they are the site's
  * terms for refused launches. */

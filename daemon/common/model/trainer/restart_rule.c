@@ -1,4 +1,4 @@
-#include "model/job/restart_rule.h"
+#include "model/trainer/restart_rule.h"
 
 #include "base/duration.h"
 #include "base/minmax.h"

@@ -6,8 +6,8 @@
  * *requeue* does not.
  *
  * "When a job restarts" in wafer-saves(7) has the rows of find_row(), in the same order. Pure. */
-#ifndef WAFERD_MODEL_JOB_RESTART_RULE_H
-#define WAFERD_MODEL_JOB_RESTART_RULE_H
+#ifndef WAFERD_MODEL_TRAINER_RESTART_RULE_H
+#define WAFERD_MODEL_TRAINER_RESTART_RULE_H
 
 #include <stdbool.h>
 
