@@ -46,7 +46,7 @@ runtime config core store vault log model base
 ssh     io base
 slurm   ssh async io batch gpu model base
 step    spool remote io net batch gpu model base
-replica model base
+replica spool model base
 image   spool model base
 load    import io model base
 gateway runtime config async core store net io log base

@@ -6,4 +6,4 @@ wafer_replica_SOURCES = \
   daemon/agent/replica/listeners.c daemon/agent/replica/main.c daemon/agent/replica/probe.c \
   daemon/agent/replica/relay.c daemon/agent/replica/replica.h daemon/agent/replica/simulator.c \
   daemon/agent/replica/watch.c
-wafer_replica_LDADD = libio.a $(MODEL_LIBS) $(OPENSSL_LIBS) $(MICROHTTPD_LIBS) -lpthread -lm
+wafer_replica_LDADD = libspool.a libio.a $(MODEL_LIBS) $(OPENSSL_LIBS) $(MICROHTTPD_LIBS) -lpthread -lm

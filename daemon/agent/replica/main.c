@@ -26,6 +26,7 @@
 #include "model/code_snapshot.h"
 #include "model/message.h"
 #include "replica/replica.h"
+#include "spool/gate.h"
 
 enum { ENDPOINT_FILE = 1, PORT, STALL_US, BODY_BYTES, ADDRESS, SLOTS, READY_S, FIGURES, COMMAND };
 enum { RESTART_FAILURES = 3, EXIT_S = 10, LOADING_EXIT_S = 2, READY_POLL_MS = 250 };
@@ -73,8 +74,11 @@ static pid_t start_server(char **command)
     pid_t pid = process_start(
         &(struct process_options){ .arguments = command, .group = PROCESS_OWN_GROUP });
 
-    if (pid < 0)
+    if (pid < 0) {
+        gate_report_error(-pid);
         errx(EX_UNAVAILABLE, "cannot execute %s: %s", command[0], strerror(-pid));
+    }
+    gate_close();
     return pid;
 }
 
@@ -293,6 +297,7 @@ int main(int argc, char **argv)
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGCHLD, &action, NULL);
+    gate_pass();
     for (int tries_left = 1;;) {
         server_pid = start_server(strcmp(argv[FIGURES], "-") == 0 ? command : simulator);
         tries_left--;

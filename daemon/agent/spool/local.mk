@@ -3,6 +3,7 @@ noinst_LIBRARIES += libspool.a
 libspool_a_SOURCES = \
   daemon/agent/spool/attempt.h \
   daemon/agent/spool/container.c daemon/agent/spool/container.h \
+  daemon/agent/spool/gate.c daemon/agent/spool/gate.h \
   daemon/agent/spool/gpus.c daemon/agent/spool/gpus.h \
   daemon/agent/spool/capacity.c daemon/agent/spool/capacity.h \
   daemon/agent/spool/limits.c daemon/agent/spool/limits.h \

@@ -22,10 +22,22 @@ uint32_t allocation_node_cpus(const Wafer__Allocation__Node *node, uint32_t cpus
 /* "a[1-2],b" gives a1, a2 and b, followed by NULL. */
 char **allocation_expand(const char *list);
 
-/* join.c: listen for tasks, and wait until all hosts of the job know each other. `ret_leader`
- * becomes readable when the script has ended; it is -1 on the host that runs the script. */
+/* A host's connections to the others. They stay open for as long as its process lives. */
+struct peers {
+    bool is_leader; /* this host runs the script */
+    /* On the leader, those of the hosts that will report that they are ready. Another host has only
+     * that of the leader, which becomes readable when the script has ended. */
+    struct wire *wires;
+    size_t count;
+};
+
+/* join.c: listen for tasks, and wait until all hosts of the job know each other. */
 Wafer__Allocation *allocation_join(const Wafer__BatchLaunch *batch, int *ret_listener,
-                                   int *ret_leader);
+                                   struct peers *ret_peers);
+/* Tell the leader that this host is set up, so that the script may start. */
+void allocation_report_ready(const struct peers *peers);
+/* On the leader, wait for those reports. The process exits if a host fails. */
+void allocation_await_hosts(const struct peers *peers);
 
 char *allocation_host_of(const char *address); /* without the port; the caller frees it */
 

@@ -22,6 +22,7 @@
 #include "model/message.h"
 #include "net/channel.h"
 #include "spool/background.h"
+#include "spool/gate.h"
 #include "spool/processes.h"
 #include "spool/spool.h"
 #include "step/allocation.h"
@@ -85,12 +86,15 @@ static void add_commands(const char *directory)
  * environment, the next activation goes back to the PATH that this one has saved. */
 static void write_startup_file(void)
 {
+    static const char text[] =
+        "[ ! -r \"${WAFER_BASH_ENV-}\" ] || . \"$WAFER_BASH_ENV\"\n"
+        "! shopt -q login_shell || PATH=$" BATCH_VARIABLE "/bin:$PATH\n"
+        "[ -z \"${_OLD_VIRTUAL_PATH-}\" ] || _OLD_VIRTUAL_PATH=$" BATCH_VARIABLE
+        "/bin:$_OLD_VIRTUAL_PATH\n";
     owned(fd_close) int startup = allocation_open_file("bash_env", O_WRONLY | O_CREAT);
 
-    dprintf(startup, "[ ! -r \"${WAFER_BASH_ENV-}\" ] || . \"$WAFER_BASH_ENV\"\n"
-                     "! shopt -q login_shell || PATH=$" BATCH_VARIABLE "/bin:$PATH\n"
-                     "[ -z \"${_OLD_VIRTUAL_PATH-}\" ] || _OLD_VIRTUAL_PATH=$" BATCH_VARIABLE
-                     "/bin:$_OLD_VIRTUAL_PATH\n");
+    if (files_write_all(startup, text, strlen(text)) < 0 || close(fd_take(&startup)) < 0)
+        err(EXIT_FAILURE, "cannot write to %s", variable_text(BATCH_VARIABLE));
 }
 
 static void use_commands(const char *directory)
@@ -214,7 +218,8 @@ static void publish(Wafer__Allocation *allocation)
         allocation->env[allocation->n_env++] = hash64(*each, strlen(*each));
     }
     allocation->directory = getcwd(NULL, 0);
-    if (!allocation->directory || spool_append(fd, &allocation->base) < 0)
+    if (!allocation->directory || spool_append(fd, &allocation->base) < 0 ||
+        close(fd_take(&fd)) < 0)
         err(EXIT_FAILURE, "cannot write to %s", variable_text(BATCH_VARIABLE));
 }
 
@@ -254,8 +259,9 @@ static void start_script(struct batch *self, char **command)
         self->files[i] = pattern_open(patterns[i], options->append);
     }
     int input[2] = { -1, -1 };
-    if (self->job.spec->program->interactive)
-        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, input);
+    if (self->job.spec->program->interactive &&
+        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, input) < 0)
+        err(EXIT_FAILURE, "cannot create a socket");
     self->script_input = input[0];
     self->job.script = fork();
     if (self->job.script < 0)
@@ -269,6 +275,7 @@ static void start_script(struct batch *self, char **command)
         if (options->input)
             dup2(pattern_open_input(options->input), STDIN_FILENO);
         variables_set("SLURM_TASK_PID", "%d", getpid());
+        gate_pass();
         signals_execute(self->launch->native_dir ? command : with_commands_after_profile(command));
     }
     self->job.group = self->job.script;
@@ -405,8 +412,9 @@ int batch_main(const char *directory, char **command)
 
     if (!freopen("/dev/null", "r", stdin))
         err(EXIT_FAILURE, "cannot open /dev/null");
-    self.allocation = allocation_join(given, &self.listener, &self.leader);
-    self.signals = signals_open_with(self.launch->in_slurm ? SIGCONT : 0);
+    struct peers peers;
+    self.allocation = allocation_join(given, &self.listener, &peers);
+    self.leader = peers.is_leader ? -1 : peers.wires->fd;
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     if (!self.launch->native_dir)
         add_commands(directory);
@@ -415,8 +423,14 @@ int batch_main(const char *directory, char **command)
     write_startup_file();
     set_environment(self.launch, self.allocation, directory);
     publish(self.allocation);
-    if (self.leader < 0)
+    allocation_await_hosts(&peers);
+    self.signals = signals_open_with(self.launch->in_slurm ? SIGCONT : 0);
+    if (peers.is_leader) {
         start_script(&self, command);
+    } else {
+        gate_leave(); /* the script may start at any time from now on */
+        allocation_report_ready(&peers);
+    }
     while (turn(&self))
         continue;
     /* A leftover process that prints would die of SIGPIPE before the supervisor can name it. */

@@ -24,6 +24,7 @@
 #include "model/file_index.h"
 #include "model/image/image.h"
 #include "model/message.h"
+#include "spool/gate.h"
 #include "spool/mpi.h"
 #include "step/allocation.h"
 #include "step/environments.h"
@@ -213,6 +214,16 @@ static const char user_customization[] =
     "        exec(open(path).read(), {'__file__': path, '__name__': __name__})\n"
     "        break\n";
 
+void enter_write_module(const char *path, const char *text)
+{
+    int r = files_make_parents(AT_FDCWD, path);
+
+    if (r == 0)
+        r = files_replace(AT_FDCWD, path, text, strlen(text), NULL);
+    if (error_is_shortage(-r))
+        errx(EXIT_FAILURE, "cannot write %s: %s", path, strerror(-r));
+}
+
 /* Add what `pip install --user` has put into the image, unless the host's home covers it. */
 static void add_user_packages(const Wafer__ImageHost *host, const Wafer__Container *container)
 {
@@ -228,8 +239,7 @@ static void add_user_packages(const Wafer__ImageHost *host, const Wafer__Contain
     glob(text_format("%s/lib/python3*/site-packages", base), 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         char *path = text_format("%s%s/usercustomize.py", own, found.gl_pathv[i] + strlen(base));
-        files_make_parents(AT_FDCWD, path);
-        files_replace(AT_FDCWD, path, user_customization, strlen(user_customization), NULL);
+        enter_write_module(path, user_customization);
         setenv(IMAGE_USER_BASE, base, true);
     }
     globfree(&found);
@@ -254,8 +264,10 @@ static void join(const Wafer__Container *container, const Wafer__ContainerSpec *
         setns(fds[CONTAINER_MOUNTS], CLONE_NEWNS) < 0 || fchdir(fds[CONTAINER_ROOT]) < 0 ||
         chroot(".") < 0)
         err(EXIT_FAILURE, "cannot join the container");
-    if (chdir(directory) < 0)
+    if (chdir(directory) < 0) {
+        gate_leave(); /* a mount of the user may hide it */
         err(EXIT_FAILURE, "cannot enter %s in the container", directory);
+    }
     merge_variables(container, spec);
     environments_cover(host, container->spec, &outside);
     if (*variable_text("PYTHONPATH") && strcmp(variable_text("PYTHONPATH"), own) != 0)

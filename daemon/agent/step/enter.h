@@ -24,5 +24,7 @@ bool enter_drops(const Wafer__ContainerSpec *spec, const char *name);
 
 /* From now on, an exit with an error gives the job a warning event, or no longer does. */
 void enter_report_refusal(bool reports);
+/* Write a Python module that the program needs. The process exits if the host lacks the space. */
+void enter_write_module(const char *path, const char *text);
 
 #endif

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <err.h>
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +9,10 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "io/files.h"
 #include "io/system.h"
+#include "spool/gate.h"
 #include "step/commands.h"
+#include "step/enter.h"
 #include "step/variables.h"
 
 #define IMAGE_WORKDIR "WAFER_IMAGE_WORKDIR"
@@ -90,10 +90,15 @@ static void add_workdir_for_module(const struct strings *command, const char *wo
         errx(EXIT_FAILURE, "cannot reach the job's supervisor");
     char *directory = text_format("%s/python-workdir", host->attempt_dir);
     char *file = text_format("%s/sitecustomize.py", directory);
-    files_make_parents(AT_FDCWD, file);
-    files_replace(AT_FDCWD, file, site_customization, strlen(site_customization), NULL);
+    enter_write_module(file, site_customization);
     setenv(IMAGE_WORKDIR, *workdir ? workdir : "/", true);
     variables_set("PYTHONPATH", "%s%s%s", path, *path ? ":" : "", directory);
+}
+
+[[noreturn]] static void reject_image(const char *reason)
+{
+    gate_leave();
+    errx(CANNOT_EXECUTE, "%s; give the job a command", reason);
 }
 
 struct strings entrypoint_command(const Wafer__Container *container, char **words, bool uses_cmd)
@@ -108,14 +113,13 @@ struct strings entrypoint_command(const Wafer__Container *container, char **word
     add_image_words(&command, container->workdir, container->entrypoint, container->n_entrypoint);
     add_image_words(&command, container->workdir, container->cmd, uses_cmd ? container->n_cmd : 0);
     if (!command.count)
-        errx(CANNOT_EXECUTE, "the image has no ENTRYPOINT or CMD; give the job a command");
+        reject_image("the image has no ENTRYPOINT or CMD");
     size_t own_count = command.count;
     for (size_t i = 0; i < given.count; i++)
         strings_add(&command, words[i]);
     bool drops_words = given.count && drops_arguments(&command);
     if (uses_cmd && drops_words)
-        errx(CANNOT_EXECUTE,
-             "the image's shell command would ignore program.resume_args; give the job a command");
+        reject_image("the image's shell command would ignore program.resume_args");
     if (!uses_cmd && !drops_words)
         warn_of_entrypoint(container, words[0]);
     if (!drops_words)

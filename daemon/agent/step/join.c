@@ -1,5 +1,5 @@
 /* The hosts of a batch job find each other. Each sends its nodes to the first host, the leader,
- * which names them and returns the whole list. */
+ * which names them and returns the whole list. The script starts once each has set itself up. */
 #include <err.h>
 #include <netdb.h>
 #include <poll.h>
@@ -71,10 +71,11 @@ static int by_index(const void *a, const void *b)
            (int)(*(Wafer__Allocation__Node *const *)b)->index;
 }
 
-/* The connections stay open for as long as this process lives. */
-static void lead(Wafer__Allocation *allocation, const char *address, uint32_t member_count)
+static void lead(Wafer__Allocation *allocation, const char *address, uint32_t member_count,
+                 struct peers *peers)
 {
     owned(free) struct wire *members = memory_new(member_count * sizeof(*members));
+    owned(free) bool *will_report = memory_new(member_count);
     struct diag diag;
     owned(fd_close) int listener = member_count > 1 ? tcp_listen(address, &diag) : -1;
 
@@ -92,15 +93,19 @@ static void lead(Wafer__Allocation *allocation, const char *address, uint32_t me
         }
         for (size_t i = 0; i < frame->allocation->n_nodes; i++)
             MESSAGE_APPEND(allocation, nodes, MESSAGE_COPY(frame->allocation->nodes[i]));
-        joined++;
+        will_report[joined++] = frame->ack; /* a host of the previous release will not */
     }
     qsort(allocation->nodes, allocation->n_nodes, sizeof(void *), by_index);
     name_nodes(allocation);
-    for (uint32_t i = 1; i < member_count; i++)
+    for (uint32_t i = 1; i < member_count; i++) {
         WIRE_SEND(&members[i], .allocation = allocation);
+        tcp_set_timeout(members[i].fd, 0);
+        if (will_report[i])
+            peers->wires[peers->count++] = members[i];
+    }
 }
 
-static Wafer__Allocation *follow(Wafer__Allocation *own, const char *address, int *ret_leader)
+static Wafer__Allocation *follow(Wafer__Allocation *own, const char *address, struct peers *peers)
 {
     int64_t deadline_us = boottime_us() + JOIN_US;
     struct wire wire;
@@ -111,11 +116,11 @@ static Wafer__Allocation *follow(Wafer__Allocation *own, const char *address, in
             errx(EXIT_FAILURE, "cannot reach the job's first host: %s", diag.text);
         poll(NULL, 0, 20);
     }
-    WIRE_SEND(&wire, .allocation = own);
+    WIRE_SEND(&wire, .allocation = own, .has_ack = true, .ack = true);
     owned(task_frame_free) Wafer__TaskFrame *frame = wire_receive(&wire);
     if (!frame || !frame->allocation)
         errx(EXIT_FAILURE, "the job's first host closed the connection");
-    *ret_leader = wire.fd;
+    peers->wires[peers->count++] = wire;
     return TAKE(frame->allocation);
 }
 
@@ -146,7 +151,7 @@ static uint32_t count_cpus(const Wafer__BatchLaunch *batch)
 }
 
 Wafer__Allocation *allocation_join(const Wafer__BatchLaunch *batch, int *ret_listener,
-                                   int *ret_leader)
+                                   struct peers *ret_peers)
 {
     const Wafer__Gang *gang = batch->launch->start->gang;
     Wafer__Allocation *own = message_create(&wafer__allocation__descriptor);
@@ -175,9 +180,28 @@ Wafer__Allocation *allocation_join(const Wafer__BatchLaunch *batch, int *ret_lis
     }
     bool is_leader = !gang || gang->member == 0;
     owned(free) char *address = with_port(is_leader ? bound : gang->leader_address, batch->port);
-    *ret_leader = -1;
+    uint32_t member_count = gang ? gang->member_count : 1;
+    *ret_peers = (struct peers){ is_leader, memory_new(member_count * sizeof(struct wire)), 0 };
     if (!is_leader)
-        return follow(own, address, ret_leader);
-    lead(own, address, gang ? gang->member_count : 1);
+        return follow(own, address, ret_peers);
+    lead(own, address, member_count, ret_peers);
     return own;
+}
+
+void allocation_report_ready(const struct peers *peers)
+{
+    WIRE_SEND(peers->wires, .has_ack = true, .ack = true);
+}
+
+/* A host that has failed reports the reason, and the controller then stops this one. An earlier
+ * exit could take the place of that report. */
+void allocation_await_hosts(const struct peers *peers)
+{
+    for (size_t i = 0; peers->is_leader && i < peers->count; i++) {
+        owned(task_frame_free) Wafer__TaskFrame *frame = wire_receive(&peers->wires[i]);
+        if (frame && frame->ack)
+            continue;
+        poll(NULL, 0, JOIN_US / 1000);
+        errx(EXIT_FAILURE, "another host of the job did not become ready");
+    }
 }

@@ -1,6 +1,7 @@
 /* wafer-step — runs inside a job. The supervisor starts it as it starts a rank, so its tasks share
  * the job's limits. In a batch job it is also srun. */
 #include <err.h>
+#include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 
 #include "base/keyword.h"
 #include "net/channel.h"
+#include "spool/gate.h"
 #include "step/commands.h"
 #include "step/enter.h"
 #include "step/entrypoint.h"
@@ -32,9 +34,11 @@ static int attach(char **command)
     struct wire wire = { .fd = -1 };
 
     if (poll(&supervisor, 1, ATTACH_S * 1000) <= 0 ||
-        channel_receive(STDIN_FILENO, &wafer__run_order__descriptor, &order, &wire.fd, 1) < 0)
+        channel_receive(STDIN_FILENO, &wafer__run_order__descriptor, &order, &wire.fd, 1) < 0) {
+        gate_leave();
         errx(EXIT_FAILURE, "this job is interactive, but no 'wafer run' attached within %d s",
              ATTACH_S);
+    }
     return signals_exit_like(task_serve(&wire, command, NULL));
 }
 
@@ -44,7 +48,9 @@ static int attach(char **command)
     bool uses_entrypoint = command.items[0] != words[0];
 
     enter_warn(command.items, command.count, uses_entrypoint);
+    gate_pass();
     execvp(command.items[0], command.items);
+    gate_report_error(errno);
     err(CANNOT_EXECUTE, "cannot execute %s in the image (PATH is %s%s)", command.items[0],
         getenv("PATH"), enter_unused_settings(uses_entrypoint));
 }

@@ -1,5 +1,6 @@
 #include "step/native.h"
 
+#include <err.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,9 +134,12 @@ void native_translate_task_id(const char *directory)
         buffer_append_text(&script, translator);
         shell_quote(&script, "exec ", real);
         buffer_append_text(&script, " \"$@\"\n");
-        if (real && files_make_parents(AT_FDCWD, path) == 0)
-            files_replace(AT_FDCWD, path, buffer_data(&script), script.length,
-                          &(struct replace_options){ .mode = 0700, .no_sync = true });
+        int r = real ? files_make_parents(AT_FDCWD, path) : 0;
+        if (real && r == 0)
+            r = files_replace(AT_FDCWD, path, buffer_data(&script), script.length,
+                              &(struct replace_options){ .mode = 0700, .no_sync = true });
+        if (r < 0)
+            errx(EXIT_FAILURE, "cannot create %s: %s", path, strerror(-r));
     }
 }
 

@@ -13,6 +13,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "io/clock.h"
+#include "spool/gate.h"
 
 #define PAUSE_US (2 * SECOND_US) /* no SIGTERM follows the SIGCONT of `scontrol resume` */
 
@@ -64,6 +65,7 @@ void signals_execute(char **command)
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     execvp(command[0], command);
+    gate_report_error(errno);
     err(errno, "cannot execute %s%s", command[0], enter_unused_settings(false));
 }
 

@@ -18,6 +18,7 @@
 #include "io/system.h"
 #include "model/limits.h"
 #include "remote/tcp.h"
+#include "spool/gate.h"
 #include "spool/spool.h"
 #include "step/enter.h"
 #include "step/signals.h"
@@ -78,8 +79,10 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
         putenv(start->env[i]);
     shell_state_set_umask(getenv(UMASK_VARIABLE));
     shell_state_set_limits(getenv(LIMITS_VARIABLE), false);
-    if (start->directory && chdir(start->directory) < 0)
+    if (start->directory && chdir(start->directory) < 0) {
+        gate_leave();
         err(EXIT_FAILURE, "cannot enter %s", start->directory);
+    }
     if (start->container)
         enter_step(start->container, submitted_path);
     /* The script's PYTHONPATH has the hook of the first node. A container needs it for an adapter.
@@ -92,6 +95,7 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
     }
     if (launch)
         command[0] = locate_command(command[0]);
+    gate_pass();
     signals_execute(command);
 }
 
@@ -241,8 +245,10 @@ int task_serve(struct wire *wire, char **main_command, const Wafer__RunLaunch *l
     owned(task_frame_free) Wafer__TaskFrame *first = wire_receive(wire);
     int signals = signals_open();
 
-    if (!first || !first->start || (!main_command && !first->start->n_command))
+    if (!first || !first->start || (!main_command && !first->start->n_command)) {
+        gate_leave(); /* the client has gone, and would not attach to another attempt */
         return W_EXITCODE(EXIT_FAILURE, 0);
+    }
     tcp_set_timeout(wire->fd, 0);
     struct task task = { .wire = wire,
                          .is_main = main_command,

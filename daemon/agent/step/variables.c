@@ -10,6 +10,7 @@
 #include "gpu/devices.h"
 #include "io/files.h"
 #include "io/python.h"
+#include "spool/gate.h"
 #include "step/allocation.h"
 
 void variables_set(const char *names, const char *format, ...)
@@ -163,8 +164,10 @@ int pattern_open_input(const char *pattern)
     owned(free) char *path = file_pattern_expand(pattern, pattern_value, &unused);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-    if (fd < 0)
+    if (fd < 0) {
+        gate_leave();
         err(EXIT_FAILURE, "error: cannot read the input file %s", path);
+    }
     return fd;
 }
 

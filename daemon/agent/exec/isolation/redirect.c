@@ -12,6 +12,7 @@
 #include "model/file_index.h"
 #include "model/pilot/pilot.h"
 #include "model/trainer/command_line.h"
+#include "spool/gate.h"
 #include "spool/processes.h"
 
 #define ADVICE       "pass ${" OUTPUT_DIR_VARIABLE "} to the program as its output directory"
@@ -85,7 +86,9 @@ int redirect_main(char **arguments)
         fprintf(stderr, "wafer-run: " CANNOT_MOUNT "\n", arguments[1], strerror(-r));
         return EX_OSERR;
     }
+    gate_pass();
     execvp(command[0], command);
+    gate_report_error(errno);
     fprintf(stderr, "wafer-run: cannot execute %s: %s\n", command[0], strerror(errno));
     return EX_OSERR;
 }
