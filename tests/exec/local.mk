@@ -1,4 +1,4 @@
-# tests/exec — the parts of wafer-run that need no process
+# tests/exec — the parts of wafer-run that need no agent
 check_PROGRAMS += tests/exec/test_archive tests/exec/test_output
 TESTS += tests/exec/test_archive tests/exec/test_output
 tests_exec_test_archive_LDADD = libexec.a libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
@@ -26,3 +26,7 @@ tests_exec_test_data_check_LDADD = libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
 check_PROGRAMS += tests/exec/test_tree
 TESTS += tests/exec/test_tree
 tests_exec_test_tree_LDADD = libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/exec/test_gate
+TESTS += tests/exec/test_gate
+tests_exec_test_gate_LDADD = libexec.a libspool.a $(SIM_LIBS) $(CHECK_LIBS)

@@ -29,6 +29,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/process/code.c daemon/agent/exec/process/code.h \
   daemon/agent/exec/process/command.c daemon/agent/exec/process/command.h \
   daemon/agent/exec/process/containers.c daemon/agent/exec/process/containers.h \
+  daemon/agent/exec/process/gatekeeper.c daemon/agent/exec/process/gatekeeper.h \
   daemon/agent/exec/process/ranks.c daemon/agent/exec/process/ranks.h \
   daemon/agent/exec/process/serving.c daemon/agent/exec/process/serving.h \
   daemon/agent/exec/process/stop.c daemon/agent/exec/process/stop.h \
@@ -52,6 +53,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor/result.c \
   daemon/agent/exec/supervisor/resume.c \
   daemon/agent/exec/supervisor/state.h \
+  \
   daemon/agent/exec/supervisor/status.c \
   daemon/agent/exec/supervisor/supervisor.c daemon/agent/exec/supervisor/supervisor.h \
   daemon/agent/exec/trainer/adapter.c daemon/agent/exec/trainer/adapter.h \

@@ -18,8 +18,9 @@ static int write_script(const char *path, const char *script, struct diag *diag)
 {
     owned(fd_close) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
 
-    if (fd < 0 || dprintf(fd, "%s%s", strncmp(script, "#!", 2) ? "#!/bin/sh\n" : "", script) < 0)
-        return diag_fail(diag, -errno, "cannot write %s: %s", path, strerror(errno));
+    if (fd < 0 || dprintf(fd, "%s%s", strncmp(script, "#!", 2) ? "#!/bin/sh\n" : "", script) < 0 ||
+        close(fd_take(&fd)) < 0) /* NFS reports a quota only here */
+        return diag_fail(diag, -EAGAIN, "cannot write %s: %s", path, strerror(errno));
     return 0;
 }
 

@@ -25,6 +25,7 @@ struct command {
     struct strings arguments, variables;
     size_t wrapper_count; /* how many of the arguments belong to wrappers */
     int input;            /* a borrowed descriptor for standard input; -1: /dev/null */
+    int gate;             /* a borrowed descriptor that the wrappers inherit; 0: none */
 };
 
 /* Build rank 0 first, because that writes program.script to its file. The caller frees `ret` after

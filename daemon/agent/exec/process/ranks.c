@@ -26,6 +26,7 @@
 #include "model/program_resources.h"
 #include "model/trainer/command_line.h"
 #include "net/channel.h"
+#include "spool/gate.h"
 #include "spool/limits.h"
 #include "spool/mpi.h"
 #include "spool/processes.h"
@@ -79,13 +80,15 @@ static int cannot_execute(const char *path, int error, struct diag *diag)
 }
 
 /* `pipes` are the writing ends for stdout, stderr and the errno of a failed exec, followed by
- * the descriptor for stdin, or -1. This runs in the supervisor's memory, and must not change it. */
+ * the descriptor for stdin, or -1, and command.gate. The errno is negative if an earlier call has
+ * failed. This runs in the supervisor's memory, and must not change it. */
 __attribute__((noreturn, noinline)) static void become_rank(const char *path, char **arguments,
                                                             const struct strings *variables,
-                                                            const int pipes[4], bool is_in_slurm,
+                                                            const int pipes[5], bool is_in_slurm,
                                                             pid_t parent)
 {
     sigset_t none;
+    int sign = -1;
 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent)
@@ -96,14 +99,15 @@ __attribute__((noreturn, noinline)) static void become_rank(const char *path, ch
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-    if (limits_enter() &&
+    if (limits_enter() && (!pipes[4] || fcntl(pipes[4], F_SETFD, 0) == 0) &&
         dup2(pipes[3] >= 0 ? pipes[3] : open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >=
             0 &&
         dup2(pipes[0], STDOUT_FILENO) >= 0 && dup2(pipes[1], STDERR_FILENO) >= 0) {
         shell_state_set_limits(environment_get(variables, LIMITS_VARIABLE), is_in_slurm);
         execve(path, arguments, variables->items);
+        sign = 1;
     }
-    int error = errno;
+    int error = sign * errno;
     files_write_all(pipes[2], &error, sizeof(error));
     _exit(EXIT_FAILURE);
 }
@@ -111,7 +115,7 @@ __attribute__((noreturn, noinline)) static void become_rank(const char *path, ch
 /* As posix_spawn(3) does, which cannot set limits or the signal for the parent's death. */
 __attribute__((noinline)) static pid_t start_process(const char *path, char **arguments,
                                                      const struct strings *variables,
-                                                     const int pipes[4], bool is_in_slurm)
+                                                     const int pipes[5], bool is_in_slurm)
 {
     pid_t self = getpid();
     pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
@@ -129,9 +133,9 @@ static int spawn(struct ranks *ranks, const struct attempt *attempt, const struc
     int out[2], err[2], result[2], error;
 
     if (pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 || pipe2(result, O_CLOEXEC) < 0 ||
-        (rank->pid =
-             start_process(command->path, command->arguments.items, &command->variables,
-                           (int[]){ out[1], err[1], result[1], command->input }, is_in_slurm)) < 0)
+        (rank->pid = start_process(
+             command->path, command->arguments.items, &command->variables,
+             (int[]){ out[1], err[1], result[1], command->input, command->gate }, is_in_slurm)) < 0)
         return diag_fail(diag, -EAGAIN, "cannot create a process: %s", strerror(errno));
     close(out[1]);
     close(err[1]);
@@ -143,7 +147,10 @@ static int spawn(struct ranks *ranks, const struct attempt *attempt, const struc
         close(err[0]);
         waitpid(rank->pid, NULL, 0);
         rank->pid = 0;
-        return cannot_execute(command->path, error, diag);
+        if (error < 0)
+            return diag_fail(diag, -EAGAIN, "cannot set up a process: %s", strerror(-error));
+        int r = cannot_execute(command->path, error, diag);
+        return command->wrapper_count && error != E2BIG ? -EAGAIN : r;
     }
     fcntl(out[0], F_SETFL, O_NONBLOCK);
     fcntl(err[0], F_SETFL, O_NONBLOCK);
@@ -272,6 +279,8 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
         const struct command_request request = { COMMAND_RANK, attempt, facts, &exported, rank };
         owned(command_done) struct command command = { .path = NULL };
         r = command_build(&request, &command, diag);
+        if (r == 0)
+            r = gatekeeper_add(&ranks->gatekeeper, &command, diag);
         if (r < 0)
             return r;
         if (rank == 0)
@@ -295,6 +304,8 @@ int ranks_start_converter(struct ranks *ranks, const struct attempt *attempt,
     strays_link(attempt);
     if (r == 0)
         r = command_build(&request, &command, diag);
+    if (r == 0)
+        r = gatekeeper_add(&ranks->gatekeeper, &command, diag);
     return r < 0 ? r : ranks_start_one(ranks, attempt, &command, diag);
 }
 
@@ -327,10 +338,7 @@ void ranks_start_task(struct ranks *ranks, const struct attempt *attempt,
 /* A shortage on the host may pass, so the job is retried. A wrong command would fail again. */
 Wafer__Cause ranks_start_cause(int error)
 {
-    bool is_shortage =
-        error == -EADDRINUSE || error == -EAGAIN || error == -ENOMEM || error == -ENOSPC;
-
-    return is_shortage ? WAFER__CAUSE__LAUNCH_REFUSED : WAFER__CAUSE__CONFIG;
+    return error_is_shortage(-error) ? WAFER__CAUSE__LAUNCH_REFUSED : WAFER__CAUSE__CONFIG;
 }
 
 void ranks_read_output(struct ranks *ranks, struct job_log *job_log)
@@ -398,6 +406,7 @@ void ranks_reap(struct ranks *ranks)
     ranks->has_descendants = pid == 0;
     if (!ranks->first_failure)
         ranks->first_failure = failure;
+    gatekeeper_serve(&ranks->gatekeeper, !ranks->first_failure);
 }
 
 bool ranks_are_running(const struct ranks *ranks)

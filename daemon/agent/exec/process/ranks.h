@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include "exec/output/job_log.h"
+#include "exec/process/gatekeeper.h"
 #include "spool/background.h"
 
 struct rank {
@@ -22,6 +23,7 @@ struct ranks {
     bool has_descendants;             /* ranks, or processes that they left behind */
     bool waits_for_background;        /* program.wait_background */
     struct background background;
+    struct gatekeeper gatekeeper;
 };
 
 /* Reserve a free TCP port for the rendezvous until this process exits. -EADDRINUSE */
@@ -52,7 +54,7 @@ void ranks_close_output(struct ranks *ranks, struct job_log *job_log);
 /* Kill every descendant of the supervisor. The supervisor exits if one of them survives. */
 void ranks_kill(const struct ranks *ranks, const struct attempt *attempt);
 /* Collect the state changes of all children. The failure of an awaited background process counts as
- * that of the first rank, once all such processes have ended. */
+ * that of the first rank, once all such processes have ended. This also opens the gate. */
 void ranks_reap(struct ranks *ranks);
 /* Whether a rank, or a background process that the job waits for, was alive at ranks_reap(). */
 bool ranks_are_running(const struct ranks *ranks);
