@@ -53,7 +53,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor/result.c \
   daemon/agent/exec/supervisor/resume.c \
   daemon/agent/exec/supervisor/state.h \
-  \
+  daemon/agent/exec/supervisor/start.c \
   daemon/agent/exec/supervisor/status.c \
   daemon/agent/exec/supervisor/supervisor.c daemon/agent/exec/supervisor/supervisor.h \
   daemon/agent/exec/trainer/adapter.c daemon/agent/exec/trainer/adapter.h \

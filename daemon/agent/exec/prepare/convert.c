@@ -82,6 +82,11 @@ static struct step_result watch_converter(struct convert_step *step, struct diag
     ranks_read_output(converter, step->job_log);
     ranks_reap(converter);
     usage_tick(step->usage, boottime_us());
+    if (converter->first_failure && !step->usage->excess &&
+        !gatekeeper_has_started(&converter->gatekeeper)) {
+        diag_fail(diag, -EAGAIN, "Waferd could not start fallback.convert; see the job's log");
+        return STEP_FAILED(WAFER__CAUSE__LAUNCH_REFUSED);
+    }
     const char *failure = failure_of(step);
     if (failure) {
         diag_fail(diag, -ECANCELED, "%s", failure);

@@ -5,6 +5,7 @@
 #include <sysexits.h>
 
 #include "base/cleanup.h"
+#include "exec/environment/full_disk.h"
 #include "exec/prepare/steps.h"
 #include "exec/process/command.h"
 #include "model/image/image.h"
@@ -46,12 +47,29 @@ static int start_helper(struct image_step *step, const struct start_facts *facts
     spec.n_kept = kept.count;
     owned(fd_close) int input = container_helper_input(&spec);
     owned(command_done) struct command command = { .path = container_helper_path(),
-                                                   .input = input };
+                                                   .input = input,
+                                                   .wrapper_count = 1 };
     strings_add_all(&command.arguments, command.path, "start", NULL);
     environment_make(attempt, facts, &exported, (struct process_role){ program->launch, 0 },
                      &(struct strings){ NULL, 0 }, &all);
     container_helper_environment(all.items, &command.variables);
     return ranks_start_one(&step->puller, attempt, &command, diag);
+}
+
+/* Whether wafer-image has failed for a reason other than the image, the mounts or the host's
+ * set-up. It reports each of those. An image that exceeds the cache leaves a disk that is not full.
+ */
+static bool is_own_failure(const struct image_step *step, int status)
+{
+    int code = WEXITSTATUS(status);
+    uint64_t device;
+
+    if (WIFSIGNALED(status) || !step->containers->failure || code == EX_OSERR)
+        return true;
+    owned(free) char *full = code == EX_CANTCREAT || code == EX_UNAVAILABLE
+                                 ? full_disk_find(step->attempt, 0, false, &device)
+                                 : NULL;
+    return full;
 }
 
 struct step_result prepare_image(struct image_step *step, const struct start_facts *facts,
@@ -82,6 +100,6 @@ struct step_result prepare_image(struct image_step *step, const struct start_fac
     step->fault->changed_image = call ? call->changed_image : NULL;
     step->login_refused = call && call->login_refused;
     step->registry_is_down = WEXITSTATUS(status) == EX_TEMPFAIL;
-    bool may_pass = step->registry_is_down || WIFSIGNALED(status);
+    bool may_pass = step->registry_is_down || is_own_failure(step, status);
     return STEP_FAILED(may_pass ? WAFER__CAUSE__LAUNCH_REFUSED : WAFER__CAUSE__CONFIG);
 }

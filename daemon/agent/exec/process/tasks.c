@@ -168,7 +168,7 @@ int tasks_wrap_batch(const struct attempt *attempt, unsigned port, struct string
     int r = fd < 0 ? -errno : spool_append(fd, &batch.base);
     wafer__run_launch__free_unpacked(batch.launch, NULL);
     if (r < 0)
-        return diag_fail(diag, r, "cannot write to %s: %s", directory, strerror(-r));
+        return diag_fail(diag, -EAGAIN, "cannot write to %s: %s", directory, strerror(-r));
     add_step_command(arguments, "batch");
     is_native = attempt->launch->native_dir;
     free(batch_directory);

@@ -22,7 +22,6 @@
 #include "exec/environment/scratch_reuse.h"
 #include "exec/environment/temporary.h"
 #include "exec/output/job_log.h"
-#include "exec/process/code.h"
 #include "exec/process/tasks.h"
 #include "exec/process/usage.h"
 #include "exec/supervisor/state.h"
@@ -97,6 +96,8 @@ static void watch_ranks(struct supervisor *self)
     bool is_due = self->kill_us && now_us >= self->kill_us;
 
     ranks_reap(&self->ranks);
+    if (start_refuse_if_failed(self))
+        return;
     bool is_saving = stop_pass_on(&self->stop, self->kill_us);
     bool has_exited = self->is_signalled ? ranks->alive == 0 : !ranks_are_running(ranks);
     if (ranks->first_failure && !self->is_signalled)
@@ -211,6 +212,7 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
 {
     struct supervisor *self = userdata;
 
+    start_on_line(self, line);
     if (self->attempt->launch->start->replica) /* a server has no steps, and may print prompts */
         return;
     if (!self->started_us) /* the line is from a preparation step */
@@ -231,32 +233,6 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
 }
 
 /* ---- starting ---- */
-
-static void start_ranks(struct supervisor *self)
-{
-    struct diag diag;
-
-    self->is_urgent |= self->attempt->launch->start->gang != NULL;
-    self->oom_kills = processes_oom_kills(self->attempt->cgroup);
-    supervisor_enter_run(self);
-    checkpoints_begin(self);
-    framework_on_start(self);
-    trainer_on_start(self);
-    usage_start(&self->usage, self->attempt, &self->job_log);
-    bool was_unstored = scratch_is_unstored(self->attempt);
-    scratch_set_unstored(self->attempt, true);
-    supervisor_note_start(self);
-    int r = code_verify(self->attempt, &diag);
-    if (r == 0)
-        r = ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
-    self->has_ranks = r == 0 || self->ranks.alive;
-    if (!self->has_ranks && !was_unstored) /* no process has changed a file */
-        scratch_set_unstored(self->attempt, false);
-    if (r < 0)
-        supervisor_abort(self, ranks_start_cause(r), diag.text);
-    supervisor_pause(self);
-    self->has_news = true;
-}
 
 static void prepare(struct supervisor *self)
 {
@@ -365,7 +341,7 @@ static bool set_alarm(struct supervisor *self)
 
 static void turn(struct supervisor *self, int signals)
 {
-    enum { SIGNALS, LISTENER, AGENT, ANNOUNCE, WORKERS, ALARM, STREAMS };
+    enum { SIGNALS, LISTENER, AGENT, ANNOUNCE, WORKERS, ALARM, GATE, STREAMS };
     struct pollfd fds[STREAMS + 2 * LIMIT_HOST_RANKS];
     nfds_t count = STREAMS + 2 * (nfds_t)self->ranks.count;
     struct signalfd_siginfo info;
@@ -378,6 +354,7 @@ static void turn(struct supervisor *self, int signals)
         fds[ANNOUNCE].fd = -1;
     fds[WORKERS].fd = self->wake;
     fds[ALARM].fd = set_alarm(self) ? self->alarm : -1;
+    fds[GATE].fd = self->stage == STAGE_RUN ? gatekeeper_fd(&self->ranks.gatekeeper) : -1;
     for (uint32_t i = 0; i < 2 * self->ranks.count; i++)
         fds[STREAMS + i].fd = self->ranks.items[i / 2].streams[i % 2].fd;
     for (nfds_t i = 0; i < count; i++)

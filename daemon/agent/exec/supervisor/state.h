@@ -7,6 +7,7 @@
  *     supervisor.c   stage, started_us, drained_us, kill_us
  *     loop.c         waiting_stop
  *     checkpoints.c  scans
+ *     start.c        start
  *     backup.c       backup
  *     result.c       result
  *     handover.c     handover
@@ -105,6 +106,11 @@ struct result {
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
+struct start {
+    char *last_line;   /* of the wrappers, or NULL */
+    bool was_unstored; /* the scratch directory, before the ranks */
+};
+
 struct supervisor {
     const struct attempt *attempt;
     enum stage stage;
@@ -112,6 +118,7 @@ struct supervisor {
     struct preparation preparation;
     struct start_facts facts;
     struct ranks ranks;
+    struct start start;
     struct job_log job_log;
     struct usage usage;
     struct progress progress;
@@ -260,6 +267,12 @@ void supervisor_pause(struct supervisor *self);
 void supervisor_read_output(struct supervisor *self);
 /* Act on a new reading in `progress`. `has_sample`: `progress.reported` is new. */
 void supervisor_on_progress(struct supervisor *self, bool has_sample);
+
+/* start.c */
+void start_ranks(struct supervisor *self);
+void start_on_line(struct supervisor *self, const char *line);
+/* Call this after ranks_reap(). True: a wrapper has failed, and the attempt has ended. */
+bool start_refuse_if_failed(struct supervisor *self);
 
 /* exit.c */
 void exit_on_failure(struct supervisor *self); /* of a rank, before any stop signal */
