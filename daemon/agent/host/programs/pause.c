@@ -15,18 +15,19 @@
 #include "model/message.h"
 
 #define PROBE_DIRECTORY ".probe"
-enum { PROBE_FILES = 16, PROBE_BYTES = 4096 }; /* more than the start of one attempt needs */
+enum { PROBE_FILES = 32, PROBE_BYTES = 4096 }; /* more than the start of a small job needs */
+enum { LAUNCH_COPIES = 4 }; /* two records, the script, and the hashes of the variables */
 
-static int write_probe_files(int parent)
+static int write_probe_files(int parent, size_t bytes)
 {
-    static const char zeros[PROBE_BYTES];
+    owned(free) char *zeros = memory_new(bytes);
     owned(fd_close) int directory = programs_make_directory(parent, PROBE_DIRECTORY, 0700);
     int r = directory < 0 ? -errno : 0;
 
     for (int i = 0; r == 0 && i < PROBE_FILES; i++) {
         owned(free) char *name = text_format("%d", i);
         owned(fd_close) int fd = openat(directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-        r = fd < 0 ? -errno : files_write_all(fd, zeros, sizeof(zeros));
+        r = fd < 0 ? -errno : files_write_all(fd, zeros, bytes);
         if (r == 0 && close(fd_take(&fd)) < 0) /* NFS reports a quota only here */
             r = -errno;
     }
@@ -35,7 +36,7 @@ static int write_probe_files(int parent)
 
 static void probe(struct programs *programs)
 {
-    int r = write_probe_files(programs->directory);
+    int r = write_probe_files(programs->directory, programs->probe_bytes);
 
     files_remove_tree(programs->directory, PROBE_DIRECTORY);
     programs->probed_us = boottime_us();
@@ -61,6 +62,11 @@ void pause_on_end(const struct hosted *attempt)
     if (!may_be_spool || end->gpu_in_use || programs->directory < 0 ||
         programs->config->is_temporary)
         return;
+    size_t bytes = PROBE_BYTES + LAUNCH_COPIES *
+                                     wafer__run_launch__get_packed_size(attempt->launch) /
+                                     PROBE_FILES;
+    if (!programs->spool_error || bytes > programs->probe_bytes)
+        programs->probe_bytes = bytes;
     probe(programs);
     end->spool_error = text_copy(programs->spool_error);
     verdict_review(end, (struct ending){ .has_broken_spool = end->spool_error != NULL });

@@ -56,7 +56,8 @@ struct programs {
     struct map tasks;  /* of `wafer exec`, by id */
     struct format_cache formats;
     bool is_closing;
-    char *spool_error; /* why the host is paused, or NULL; see pause.c */
+    size_t probe_bytes; /* that the probe writes to each of its files */
+    char *spool_error;  /* why the host is paused, or NULL; see pause.c */
     int64_t probed_us;
     struct slurm_run run;   /* its times are CLOCK_BOOTTIME */
     struct absence absence; /* as of the last programs_slurm_tick() */
