@@ -664,6 +664,18 @@ static const struct pool *next_pool(struct core *core, struct job *job, const st
     return would_retry || would_fail ? fallback_pool(core, job, end->cause) : NULL;
 }
 
+/* Whether a host has refused the launch after the attempt had begun, and no part of the program has
+ * run. The hosts of a batch script wait for each other, but those of other programs do not. */
+static bool is_late_refusal(const struct core *core, const struct job *job, const struct end *end)
+{
+    const Wafer__Program *program = job->spec->message->program;
+    const Wafer__ProgramExit *exit = end->reported->exit;
+
+    return end->cause == WAFER__CAUSE__LAUNCH_REFUSED && end->has_started && program && exit &&
+           exit->not_started && !setback_has_own_sequel(end->setback) &&
+           (program->batch || !gang_has_several(core, job));
+}
+
 static void decide_sequel(struct core *core, struct job *job, struct end *end)
 {
     const struct ending *ending = end->reported;
@@ -672,13 +684,16 @@ static void decide_sequel(struct core *core, struct job *job, struct end *end)
     end->was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
                        end->cause == WAFER__CAUSE__PROGRAM;
     end->setback = setback_of(core, job, ending, end->cause, end->was_crowded);
+    bool is_refused = is_late_refusal(core, job, end);
+    if (is_refused && end->final < 0 && job->spec->message->program->interactive)
+        end->final = WAFER__JOB__STATE__FAILED; /* its client attaches only once */
     end->facts = (struct attempt_facts){
         .cause = end->cause,
         .exit = ending->exit,
         .signal = keeps_cause ? ending->signal : 0,
         .ran_us = end->ended_us - job->state.started_us,
         .is_program = job->spec->message->program != NULL,
-        .has_started = end->has_started || slurm_requeue_is_refused(job),
+        .has_started = (end->has_started && !is_refused) || slurm_requeue_is_refused(job),
         .is_final = end->final >= 0,
         .has_successor = ending->has_successor && !ending->is_requeued_in_slurm,
         .must_move = next_pool(core, job, end) != NULL,

@@ -53,7 +53,7 @@ static uint32_t extra_tries(const struct core *core, const struct job *job)
 static void set_launch_terms(const struct core *core, const struct job *job,
                              Wafer__RetryTerms *terms)
 {
-    SET(terms, failures, job->state.launch_refusals);
+    SET(terms, failures, job->state.launch_refusals ?: job_used(&job->state)->late_refusals);
     SET(terms, counts_all, true);
     SET(terms, system_max, core->recovery.launch.max);
     terms->max = terms->system_max;
@@ -206,7 +206,14 @@ void retries_count(const struct job *job, const struct attempt_facts *facts,
                    struct restart_decision decision, Wafer__JobState *next)
 {
     bool may_have_had_save = job->state.resume_step || job->state.attempt > 1;
+    bool is_late_refusal = job->state.has_started_us && !facts->has_started;
 
+    if (is_late_refusal)
+        SET(next->used, failed_starts, next->used->failed_starts + 1);
+    if (is_late_refusal && restart_is_automatic(decision)) /* a start clears launch_refusals */
+        SET(next->used, late_refusals, decision.failures);
+    else if (job->state.has_started_us)
+        UNSET(next->used, late_refusals);
     if (decision.reason == REASON_REQUEST)
         UNSET(next, failures);
     if (!decision.is_counted)
