@@ -14,7 +14,7 @@ EXTRA_DIST += tests/programs/lib.sh tests/peers/nvidia-smi \
 
 check_PROGRAMS += tests/peers/scripted_agent
 tests_peers_scripted_agent_LDADD = $(SIM_LIBS)
-dist_check_SCRIPTS += tests/programs/scratch_share.sh tests/programs/late_disk.sh
+dist_check_SCRIPTS += tests/programs/scratch_share.sh tests/programs/late_disk.sh tests/programs/refused_launch.sh
 dist_check_SCRIPTS += tests/programs/imports.sh tests/programs/imported_loop.sh
 dist_check_SCRIPTS += tests/programs/dotenv.sh tests/programs/patterns.sh
 dist_check_SCRIPTS += tests/programs/drawn_pipelines.sh tests/programs/repeats.sh tests/programs/restart_rule.sh
