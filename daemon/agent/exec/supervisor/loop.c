@@ -40,7 +40,7 @@
 #define SHUTDOWN_US     (90 * SECOND_US) /* to save; TimeoutStopSec also allows for the upload */
 #define LEASE_NOTICE_US MINUTE_US        /* to save before the lease ends; at most a fifth of it */
 #define CALM_US         (2 * SECOND_US)  /* without input, until a job counts as idle */
-enum { TICK_MS = 50 };
+enum { TICK_MS = 50, AGENT_WAIT_MS = 5000 };
 
 /* ---- stopping ---- */
 
@@ -265,6 +265,17 @@ static void accept_agent(struct supervisor *self)
     fd_closep(&self->agent);
     self->agent = fd;
     self->has_news = true;
+}
+
+/* A launch may be refused before the agent has connected. If the spool is full, only that
+ * connection can carry the refusal. */
+static void await_agent(struct supervisor *self)
+{
+    struct pollfd listener = { .fd = self->attempt->spool[SPOOL_SOCKET], .events = POLLIN };
+
+    if (self->agent < 0 && !self->has_lost_agent && !self->has_ranks &&
+        poll(&listener, 1, AGENT_WAIT_MS) > 0)
+        accept_agent(self);
 }
 
 static void read_order(struct supervisor *self)
@@ -555,6 +566,7 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
         status_send(&self);
         turn(&self, signal_fd);
     }
+    await_agent(&self);
     release_files(&self, attempt);
     await_epilog(&self);
     status_record_end(&self);

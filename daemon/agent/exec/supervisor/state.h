@@ -157,9 +157,9 @@ struct supervisor {
     struct ending ending; /* its texts come from supervisor_keep() */
     Wafer__ProgramExit exit;
     Wafer__ResultState result_state; /* without its header; it owns its strings */
+    uint64_t full_device;            /* as in RunStatus */
+    uint64_t oom_kills;              /* before the start */
     int signal;
-    uint64_t full_device; /* as in RunStatus */
-    uint64_t oom_kills;   /* before the start */
     enum writers writers;
     struct stop stop;
     bool has_ranks; /* a process of the program has started */
