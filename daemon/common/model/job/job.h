@@ -75,7 +75,7 @@ struct job_terms {
     Wafer__Label__Level level; /* of its data, so of all that it makes */
     uint32_t retry_max;
     bool retry_counts_all;
-    bool asks_for_retries; /* a key other than retry.never is set */
+    bool asks_for_retries; /* a key other than retry.never is set, and retry.max is not 0 */
     uint64_t retry_never; /* bit 1 << cause; beside what the site never tries again */
     int64_t backoff_first_us, backoff_max_us;
     uint32_t array_first, array_last, array_parallel; /* last < first: no array */

@@ -80,7 +80,7 @@ static void retry_terms(const Wafer__RetrySpec *spec, struct job_terms *ret)
     const Wafer__Backoff *backoff = spec ? spec->backoff : NULL;
 
     ret->retry_max = spec && spec->has_max ? spec->max : 3;
-    ret->asks_for_retries = spec && (spec->has_max || spec->has_count || backoff);
+    ret->asks_for_retries = spec && ret->retry_max && (spec->has_max || spec->has_count || backoff);
     ret->retry_counts_all =
         spec && spec->has_count && spec->count == WAFER__RETRY_SPEC__COUNTING__all;
     for (size_t i = 0; spec && i < spec->n_never; i++)
