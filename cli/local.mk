@@ -161,6 +161,7 @@ libcli_a_SOURCES = \
   cli/spec/dotenv_files.c cli/spec/dotenv_files.h \
   cli/spec/framework_file.c cli/spec/framework_file.h \
   cli/spec/image_spec.c cli/spec/image_spec.h \
+  cli/spec/launch_request.c cli/spec/launch_request.h \
   cli/spec/launcher.c cli/spec/launcher.h \
   cli/spec/model_files.c cli/spec/model_files.h \
   cli/spec/own_container.c cli/spec/own_container.h \

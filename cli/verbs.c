@@ -25,13 +25,13 @@
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_FALLBACK_GPUS, FLAG_FALLBACK_WHEN,                \
-        FLAG_ENV, FLAG_SECRET, \
+        FLAG_ENV, FLAG_SECRET, FLAG_LAUNCH, \
         FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ON_HOST, FLAG_FRAMEWORK, FLAG_SAVE_EVERY,        \
         IMAGE_FLAGS
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,
-      FLAG_LIST(SUBMIT_FLAGS, PROGRAM_FLAGS, FLAG_DETACH, FLAG_STDIN, FLAG_PTY, FLAG_LAUNCH,
+      FLAG_LIST(SUBMIT_FLAGS, PROGRAM_FLAGS, FLAG_DETACH, FLAG_STDIN, FLAG_PTY,
                 FLAG_PROPAGATE_EXIT),
       "run a program as a job and stream its output",
       "Flags come before PROGRAM. The job uses the current directory and PATH, and\n"

@@ -165,7 +165,7 @@ static void print_first_steps(const struct command *command)
         print_flag(command, &flags[*id]);
     printf("\nexamples\n"
            "  wafer run python train.py\n"
-           "  wafer run -d --gpus 2 --name tune python train.py\n"
+           "  wafer run -d --gpus 2 --name tune torchrun train.py\n"
            "  wafer run --framework transformers --output-dir out python train.py\n"
            "\n'wafer run --help' lists all flags.\n");
 }

@@ -13,6 +13,7 @@
 #include "base/strings.h"
 #include "cli/options/message.h"
 #include "cli/spec/code/loop_search.h"
+#include "cli/spec/launch_request.h"
 #include "cli/spec/launcher.h"
 #include "io/files.h"
 #include "io/system.h"
@@ -178,6 +179,9 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
     const Wafer__Framework *rules = program->framework_rules;
     bool has_saves = checkpoint->n_saves > 0;
     bool has_resume_args = program->n_resume_args || command_has(command, FLAG_RESUME_ARGS);
+    /* The job that `wafer rerun --framework` repeats may have this mode only for its --systems. */
+    bool has_earlier_ranks = command->job_text && !launch_request_names_mode(command) &&
+                             program->launch == WAFER__PROGRAM__LAUNCH__per_rank;
 
     if (rules->has_format && !checkpoint->has_format) {
         SET(checkpoint, format, rules->format);
@@ -188,7 +192,7 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
         MESSAGE_APPEND(checkpoint, saves, text_copy(rules->saves[i]));
         buffer_format(filled, " --saves '%s'", rules->saves[i]);
     }
-    if (rules->has_launch && !program->has_launch) {
+    if (rules->has_launch && (!program->has_launch || has_earlier_ranks)) {
         SET(program, launch, rules->launch);
         buffer_format(filled, " --launch %s",
                       enum_name(&wafer__program__launch__descriptor, rules->launch));

@@ -33,12 +33,31 @@ static const char *program_name(const struct statement *statement)
     return basename(statement->words.items[statement->program]);
 }
 
+static uint64_t count_ranks(const Wafer__JobSpec *spec)
+{
+    return (uint64_t)(spec->systems ? spec->systems->count : 1) *
+           (spec->program->ranks_per_system ?: 1);
+}
+
 static bool fallback_has_ranks(const Wafer__JobSpec *spec)
 {
     const Wafer__FallbackSpec *fallback = spec->fallback;
 
     return fallback && (fallback->gpus > 1 || (fallback->systems && fallback->systems->count > 1) ||
                         (fallback->program && fallback->program->ranks_per_system > 1));
+}
+
+bool launcher_has_several_ranks(const Wafer__JobSpec *spec)
+{
+    return count_ranks(spec) > 1 || fallback_has_ranks(spec);
+}
+
+bool launcher_is_in_command(const Wafer__Program *program)
+{
+    owned(command_line_done) struct command_line line;
+
+    command_line_parse(program, &line);
+    return (line.main && line.main->launcher) || command_line_counts_ranks(&line);
 }
 
 /* The user's own values stay. */
@@ -58,8 +77,7 @@ void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
     Wafer__Program *program = spec->program;
     const Wafer__FallbackProgram *other = spec->fallback ? spec->fallback->program : NULL;
     owned(command_line_done) struct command_line line;
-    uint64_t ranks = (uint64_t)(spec->systems ? spec->systems->count : 1) *
-                     (program->ranks_per_system ? program->ranks_per_system : 1);
+    uint64_t ranks = count_ranks(spec);
 
     command_line_parse(program, &line);
     if (!program->n_command || program->has_launch || mentions_rank(program))
@@ -94,6 +112,17 @@ void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
                      "the command runs %" PRIu64 " times, once for each rank; if it starts the "
                      "ranks itself, add --launch per_host",
                      ranks);
+}
+
+void launcher_choose_remaining_mode(Wafer__Program *program)
+{
+    owned(command_line_done) struct command_line line;
+
+    command_line_parse(program, &line);
+    if (mentions_rank(program))
+        SET(program, launch, WAFER__PROGRAM__LAUNCH__per_rank);
+    else if (line.main && line.main->launcher && !line.main->launcher->variables)
+        SET(program, launch, WAFER__PROGRAM__LAUNCH__per_host);
 }
 
 /* Returns true if it has warned. */

@@ -13,6 +13,7 @@
 #include "cli/spec/code/git_state.h"
 #include "cli/spec/framework_file.h"
 #include "cli/spec/image_spec.h"
+#include "cli/spec/launch_request.h"
 #include "cli/spec/launcher.h"
 #include "cli/spec/private_env.h"
 #include "cli/spec/private_env_cleanup.h"
@@ -359,6 +360,7 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     if (is_rerun(command))
         mark_earlier_variables(command, spec);
     int exit = apply_flags(command, program);
+    bool needs_launch = launch_request_begin(command, program);
     bool has_output_dir = spec->checkpoint && spec->checkpoint->output_dir;
     if (!exit)
         exit = framework_file_apply(command, spec);
@@ -381,7 +383,9 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     if (!exit && job_spec_check(spec, NULL, &errors) < 0)
         exit = message_bind(command, "command line", &errors);
     bind_errors_done(&errors);
-    if (!exit && !command->verb->group) /* a service or a pilot has its own rules */
+    if (!exit && needs_launch)
+        exit = launch_request_resolve(command, spec);
+    else if (!exit && !command->verb->group) /* a service or a pilot has its own rules */
         launcher_choose_mode(command, spec);
     if (!exit)
         warn(command, spec);
@@ -412,8 +416,6 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec)
     int exit = apply_flags(command, program);
     if (!exit)
         exit = image_spec_complete(command, spec, false);
-    if (!exit && !command->verb->group)
-        launcher_choose_mode(command, spec);
     if (exit || (!command_has(command, FLAG_SECRET) && !list))
         return exit;
     if (command->ssh_host || !program->workdir)

@@ -43,10 +43,14 @@ def main() -> None:
     parser.add_argument("--dcp", action="store_true", help="use torch.distributed.checkpoint")
     args = parser.parse_args()
 
-    device = f"cuda:{os.environ['LOCAL_RANK']}" if torch.cuda.is_available() else "cpu"
+    device = f"cuda:{os.environ.get('LOCAL_RANK', 0)}" if torch.cuda.is_available() else "cpu"
     if device != "cpu":
         torch.cuda.set_device(device)
-    dist.init_process_group("gloo" if device == "cpu" else "nccl")
+    backend = "gloo" if device == "cpu" else "nccl"
+    if "RANK" in os.environ:
+        dist.init_process_group(backend)
+    else:  # a single process, without a launcher
+        dist.init_process_group(backend, store=dist.HashStore(), rank=0, world_size=1)
     torch.manual_seed(0)
     network = nn.Sequential(nn.Linear(8, 64), nn.Tanh(), nn.Linear(64, 1)).to(device)
     model = nn.parallel.DistributedDataParallel(network)

@@ -115,46 +115,19 @@ ok 'a cancellation does not ask'
 saver ./saver saves false && run 0 requeue "$id" && ends 0 "$id" && ! wafer logs "$id" | grep ask
 ok 'nor does a stop of a trainer that cannot answer'
 
-# With RANK, it fails in the given way. Without RANK, it crashes once after a save, or fails too.
+# With RANK, it fails in the given way.
 program ranked <<'END'
-die() { fact uncaught '"error": "TypeError", "is_distributed": true' && exit 1; }
-case ${RANK+with}:$1:$WAFER_ATTEMPT in
-with:set_device:* | with:init_process_group:*) echo "  File \"torch.py\", line 1, in $1" >&2 && exit 1 ;;
-with:second_step:*) begin && step 1 && die ;;
-with:third_step:1) begin && step 2 && die ;;
-with:restart:1) begin && step 10 && save 10 && await never ;;
-with:restart:2 | *:always:*) fact begun && die ;;
-:*:2) begin && step 10 && save 10 && kill -KILL $$ ;;
+case ${RANK+with}:$1 in
+with:set_device | with:init_process_group) echo "  File \"torch.py\", line 1, in $1" >&2 && exit 1 ;;
+with:second_step) begin && step 1 && fact uncaught '"error": "TypeError", "is_distributed": true' && exit 1 ;;
 esac
-echo "it ends with rank [${RANK-}${LOCAL_RANK-}]" && begin "${WAFER_RESUME_STEP:-0}" && step 40 && fact returned
+begin && step 40 && fact returned
 END
 for place in set_device init_process_group second_step; do
-    trains --set retry.max=1 ./ranked $place &&
-        ends 0 "$id" &&
-        is "$id" .attempt 3 &&
-        has_event "$id" 'starts again without RANK' &&
-        logged "$id" 'ends with rank \[\]'
-    ok "the only rank runs without RANK after a distributed error in $place, which uses no retry"
+    trains ./ranked $place && ends 0 "$id" && is "$id" .attempt 1 &&
+        trains --launch per_rank --set retry.max=0 ./ranked $place && ends 1 "$id" && logged "$id" 'try --launch plain'
+    ok "a trainer of one process has no RANK; with it, a distributed error in $place gets advice"
 done
-trains ./ranked third_step &&
-    ends 0 "$id" &&
-    logged "$id" 'ends with rank \[00\]'
-ok 'a job that has trained with RANK keeps it'
-trains ./ranked restart &&
-    within 20 has_verified "$id" 10 &&
-    run 0 requeue "$id" &&
-    ends 0 "$id" &&
-    logged "$id" 'ends with rank \[00\]'
-ok 'so does a job that has saved with RANK'
-fails_in() { # ATTEMPT FLAG...
-    attempt=$1 && shift
-    run 1 run --framework transformers --output-dir 'out-${WAFER_JOB_ID}' "$@" ./ranked always &&
-        is "$(last_job)" .attempt "$attempt"
-}
-fails_in 2 && ! err_has 'try --launch plain'
-ok 'a job that also fails without RANK ends there'
-fails_in 1 --launch per_rank && fails_in 1 --systems 2 && fails_in 1 --set retry.max=0
-ok 'an explicit launch, two ranks and retry.max=0 get no such attempt'
 
 program diverges <<'END'
 if [ "$WAFER_ATTEMPT" = 1 ]; then

@@ -25,7 +25,7 @@ echo "converter of attempt $WAFER_ATTEMPT has written"
 END
 trains() { # FLAG... ./train SAVE...
     [ -z "${id-}" ] || wafer cancel -q --now "$id" >/dev/null 2>&1
-    id=$(start --queue wafer --fallback gpu --set 'fallback.convert=[./convert]' --set "$quick" "$@") && within 30 has_verified "$id" 1
+    id=$(start --launch per_rank --queue wafer --fallback gpu --set 'fallback.convert=[./convert]' --set "$quick" "$@") && within 30 has_verified "$id" 1
 }
 moves() { trains "$@" && run 0 fallback "$id"; }
 loads() { within 30 logged "$id" "attempt $1 loads $2\$"; }

@@ -18,7 +18,7 @@ simulators=$!
 { echo plaintext-marker && head -c 17000000 /dev/urandom; } >weights
 program train <<'END'
 [ -z "${WAFER_RESUME_FROM-}" ] || exec cmp "${1:-weights}" "$WAFER_RESUME_FROM/0.pt"
-mkdir "$D/step-5" && cp "${1:-weights}" "$D/step-5/$RANK.pt"
+mkdir "$D/step-5" && cp "${1:-weights}" "$D/step-5/${RANK:-0}.pt"
 END
 use() { # SETTINGS
     stop_all && sed -i '/^checkpoint_store/d' "$site" && echo "checkpoint_store: {$1}" >>"$site" && site_begin && within 30 are_up 3

@@ -9,7 +9,7 @@ head -c 700000 /dev/urandom >weights
 program train <<'END'
 ! cmp -s weights "$D/state/weights" || echo restored
 cat secret && cat secret >&2
-[ "$RANK" = 0 ] || exit 0
+[ "${RANK:-0}" = 0 ] || exit 0
 mkdir -p "$D/state" && cp secret weights "$D/state"
 END
 train() { id=$(start --set data.class=confidential "$@" ./train) && ends 0 "$id" && within 20 has_verified "$id" 0; }

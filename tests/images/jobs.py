@@ -43,7 +43,7 @@ def test_the_image_overrides_the_submitter_but_not_env_ranks_or_gpus():
     script = "env | sed s/^/$LOCAL_RANK:/"
     own = {"WHO": "me", "NCCL_DEBUG": "me", "OTHER": "me", "PYTHONPATH": "/mine", "PYTHONUSERBASE": "/mine"}
     own |= {"CONDA_EXE": "/mine"}
-    log = site.run(BASE, script, "--gpus", "4", "--env", "NCCL_ALGO=flag", **own).ends()
+    log = site.run(BASE, script, "--gpus", "4", "--launch", "per_rank", "--env", "NCCL_ALGO=flag", **own).ends()
     has(log, "1:WHO=image $1", "1:NCCL_DEBUG=image", "1:OTHER=me", "1:NCCL_ALGO=flag", "1:RANK=1")
     has(log, "1:CUDA_VISIBLE_DEVICES=0,1,2,3", "1:PYTHONUSERBASE=/")
     assert "/mine" not in log and "/srv/driver:" not in log
@@ -53,7 +53,8 @@ def test_the_variables_of_apptainer_apply():
     own = {f"APPTAINERENV_{name}": "mine" for name in ("WHO", "SEED", "NCCL_ALGO", "NCCL_DEBUG", "RANK")}
     own |= {"SINGULARITYENV_WHO": "old", "NCCL_DEBUG": "host", "APPTAINER_BIND": "/srv/data:/data:ro,/gone/."}
     script = "echo $WHO $SEED $NCCL_DEBUG $NCCL_ALGO ${RANK-} $(cat /data/file)"
-    has(site.run(BASE, script, "--gpus", "2", "--env", "NCCL_ALGO=flag", **own).ends(), "mine mine mine flag 1 sample")
+    job = site.run(BASE, script, "--gpus", "2", "--launch", "per_rank", "--env", "NCCL_ALGO=flag", **own)
+    has(job.ends(), "mine mine mine flag 1 sample")
 
 
 def test_a_snapshot_has_its_links_and_its_import_hook():
@@ -123,7 +124,8 @@ def test_messages_name_the_entrypoint_the_workdir_and_mpi():
     has(site.wafer("run", "--image", name, "/work/train.py", check=False).stderr, "unused ENTRYPOINT is /init -v")
     has(site.wafer("run", "--image", name, "sh", "train.py", check=False).stderr, "write /work/train.py")
     has(site.sbatch(f"srun --container-image={name} train").ends("FAILED"), "ENTRYPOINT is /init -v")
-    has(site.wafer("run", "--gpus", "2", "--image", name, "env", "true", "/work/train.py").stderr, "uses MPI")
+    done = site.wafer("run", "--gpus", "2", "--launch", "per_rank", "--image", name, "env", "true", "/work/train.py")
+    has(done.stderr, "uses MPI")
 
 
 def test_an_image_runs_through_its_entrypoint():
@@ -134,7 +136,7 @@ def test_an_image_runs_through_its_entrypoint():
     has(done.stdout, "<--lr><1 2>")
     has(done.stderr, "warning: the image has no command '--lr'")
     same(site.wafer("run", "--image", name, "echo", "own").stdout, "own\n")
-    done = site.wafer("run", "--gpus", "2", "--image", name)
+    done = site.wafer("run", "--gpus", "2", "--launch", "per_rank", "--image", name)
     has(done.stdout + done.stderr, "<a $HOME>", "2 processes of the image's command")
     name, _ = push("entry:sif", "--config.entrypoint=/work/train.sh", "--config.cmd=a $HOME", root="/srv/entry")
     site.call("apptainer", "build", "--no-https", "--disable-cache", "entry.sif", f"docker://{name}")
@@ -276,7 +278,7 @@ def test_the_driver_libraries_are_mounted():
 def test_ranks_can_read_the_memory_of_each_other():
     script = f"""echo $$ >pid.$RANK; mv pid.$RANK rank$RANK; {until("rank0")}; {until("rank1")}
         true </proc/$(cat rank$((1 - RANK)))/mem; touch read$RANK; {until("read0")}; {until("read1")}"""
-    site.run(BASE, script, "--gpus", "2").ends()
+    site.run(BASE, script, "--gpus", "2", "--launch", "per_rank").ends()
 
 
 def test_background_processes_end():

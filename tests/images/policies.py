@@ -40,7 +40,8 @@ def set_up():
 def test_a_job_on_two_hosts_outlasts_an_outage():
     site.run(images[1], "true", "--gpus", "1").ends()  # only one host still needs the registry
     Front.status = 503
-    job = site.run(images[1], f"in-image echo rank-$RANK; {until('back')}", "--gpus", "4", "--set", "retry.max=0")
+    flags = "--gpus", "4", "--launch", "per_rank", "--set", "retry.max=0"
+    job = site.run(images[1], f"in-image echo rank-$RANK; {until('back')}", *flags)
     job.wait_until("to fail its pull", lambda: "ATTEMPT_ENDED" in job.events())
     Front.status = None
     (PROJECT / "back").touch()

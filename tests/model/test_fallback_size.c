@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "model/job/job.h"
 #include "model/program_resources.h"
+#include "model/trainer/default_launch.h"
 #include "tap.h"
 
 #define COMMAND(keys) "program: {command: [t], " keys "}"
@@ -91,12 +92,28 @@ START_TEST(a_job_gets_its_size_in_the_fallback_pool)
 }
 END_TEST
 
+START_TEST(one_process_takes_a_whole_native_node_only_if_its_user_chose_plain)
+{
+    const char *text = "{apiVersion: wafer/v1, kind: Job, name: a, " COMMAND("launch: plain") "}";
+    struct bind_errors errors = { .count = 0 };
+    Wafer__JobSpec *spec;
+
+    ck_assert_int_eq(job_spec_read(text, strlen(text), NULL, &spec, &errors), 0);
+    ck_assert_uint_eq(job_native_gpus(spec, "cluster"), 0);
+    default_launch_set(spec->program, false);
+    ck_assert_uint_eq(job_native_gpus(spec, "cluster"), 1);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    bind_errors_done(&errors);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("fallback_size");
     TCase *tcase = tcase_create("fallback_size");
 
     tcase_add_loop_test(tcase, a_job_gets_its_size_in_the_fallback_pool, 0, ELEMENTS(jobs));
+    tcase_add_test(tcase, one_process_takes_a_whole_native_node_only_if_its_user_chose_plain);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -32,7 +32,7 @@ echo 900 >used-1 && echo 23000 >used-0 && within 30 usable 'g2 g3 g4' && same "$
     same "$("$(wafer slurm-path)/sinfo" -h -p gpu -O gresused | xargs)" gpu:1
 ok "a GPU that another process fills is unavailable and shown; a desktop's memory does not count"
 
-id=$(start --gpus 4 true) && run 0 explain "$id" && out_has 'share the GPU of g1 with the other process' &&
+id=$(start --gpus 4 --launch per_rank true) && run 0 explain "$id" && out_has 'share the GPU of g1 with the other process' &&
     ! grep -q 'run it in pool' "$folder/out" && run 0 cancel "$id"
 ok 'explain says what an undrain means, and offers a GPU job no pool without GPUs'
 

@@ -58,7 +58,7 @@ ok 'a desktop does not block a small GPU; a job prefers large GPUs of one model,
 gets 2 --gpus a100:1 && gets 2,3 --gpus gpu:A100_40gb:2 --host local && gets 2 --gpus a100:0.5 &&
     run 0 rerun --wait --gpus h100:1 --queue gpu && logged "$(last_job)" ' 1$' &&
     run 0 run --gpus 0 --host local printenv WAFER_POOL && out_has cpu &&
-    run 65 run --gpus v100:1 true && err_has 'A100-SXM4-40GB' && run 65 run --gpus a100:3 true && err_has 'at most 2' &&
+    run 65 run --gpus v100:1 true && err_has 'A100-SXM4-40GB' && run 65 run --gpus a100:3 --launch per_rank true && err_has 'at most 2' &&
     run 65 run --host ws9 true && err_has 'hosts are: local' && run 65 run --gpus a100:1 --queue cpu true &&
     run 65 run --gpus a100:0 true && run 64 run --gpus a100 true && run 65 run --gpus :1 true
 ok '--gpus MODEL:N and --host choose, and are errors without enough matches'

@@ -64,7 +64,7 @@ ok 'a command that resolves to another file on its host gets a warning'
 rm -f "$ada/venv/bin/true"
 run 0 show "$(last_job)" && out_has 'pool gpu, H100 on two' && ! out_has platform
 ok "show names the model and the host of a job's GPUs"
-run 0 run -d --snapshot --name wide --gpus 3 true && err_has 'cannot start as submitted' && run 0 cancel wide &&
+run 0 run -d --snapshot --name wide --gpus 3 --launch per_rank true && err_has 'cannot start as submitted' && run 0 cancel wide &&
     run 0 system drain two && is_drained=$(wafer system ls -o json | jq -c '[.items[] | select(.drained) | .host] | unique') &&
     same "$is_drained" '["two"]' && run 0 system undrain two
 ok 'a job that no host can hold gets a warning, and a host is drained by its name'

@@ -12,7 +12,7 @@ echo 'echo "$CUDA_VISIBLE_DEVICES" >"gpu-$WAFER_JOB_ID"; await go' | program wai
 shared_host_up && out_has 'cpu: 64 CPUs' && same "$(host '"\(.cpus) \(.memory_bytes / 1073741824)"')" '64 250'
 ok 'up offers the CPUs and memory of the host'
 
-run 0 run -q --gpus 0 -c 4 sh -c 'echo "[${CUDA_VISIBLE_DEVICES-all}] $WORLD_SIZE"' && out_is '[] 1' &&
+run 0 run -q --gpus 0 -c 4 --launch per_rank sh -c 'echo "[${CUDA_VISIBLE_DEVICES-all}] $WORLD_SIZE"' && out_is '[] 1' &&
     "$ours/sbatch" -Q -W -o cpu.out -n 3 -c 2 --wrap 'echo "$SLURM_JOB_PARTITION [$CUDA_VISIBLE_DEVICES] $SLURM_CPUS_ON_NODE"' &&
     same "$(cat cpu.out)" 'cpu [] 6'
 ok 'a job without GPUs is one process in the pool cpu, and sees no GPU'
@@ -37,7 +37,7 @@ run 0 run --detach --gpus 0 -c 500 --mem 10T ./waits && err_has 'requests 500 CP
     same "$(host '"\(.cpus_allocated) \(.memory_allocated_bytes / 1073741824)"')" '64 250' && let_end
 ok 'a request beyond the host gets all of it, with a warning'
 
-run 65 run --gpus 5 true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65 run --gpus 0 --queue gpu true &&
+run 65 run --gpus 5 --launch per_rank true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65 run --gpus 0 --queue gpu true &&
     run 64 run --gpus 0.1 true && run 64 run --gpus 1.5 true && run 64 run --gpus 1/0 true && run 64 run --gpus=-1 true &&
     run 65 run --set program.gpu_fraction=0.5 --queue cpu true && err_has 'has no GPUs' &&
     run 65 submit --queue cpu "$top_srcdir/tests/bench/null.yaml" && err_has 'runs only programs'
@@ -87,7 +87,7 @@ same "$(sees --gres gpu/h100:1)" '[0] 1' &&
     same "$(sees --gres gpu:2 --cpus-per-gpu 6)" '[0,1] 12'
 ok 'a script that requests a part of a GPU gets a GPU, and --cpus-per-gpu sets its CPUs'
 
-id=$(start --gpus 3 -c 2 --mem 10G ./waits) &&
+id=$(start --gpus 3 --launch per_rank -c 2 --mem 10G ./waits) &&
     same "$("$ours/sacct" -nXP -j "$id" -o ReqTRES)" billing=6,cpu=6,gres/gpu=3,mem=10G,node=1 && let_end
 ok "Slurm's commands show a program on three GPUs as one node"
 

@@ -36,7 +36,7 @@ ctypes.CDLL(None).prctl(0x59616D61, ctypes.c_long(-1), 0, 0, 0)  # PR_SET_PTRACE
 print(os.getpid(), file=open("pid", "w"), flush=True)
 time.sleep(999)'
 END
-id=$(start --gpus 2 ./stuck) && within 30 test -s pid && held=$(wafer -o json show "$id" | jq -r '.item.systems.allocated[0]')
+id=$(start --gpus 2 --launch per_rank ./stuck) && within 30 test -s pid && held=$(wafer -o json show "$id" | jq -r '.item.systems.allocated[0]')
 python3 -c 'import ctypes, sys, time
 if ctypes.CDLL(None).ptrace(0x4206, int(sys.argv[1]), 0, 0) == 0:  # PTRACE_SEIZE
     open("traced", "w")

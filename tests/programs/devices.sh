@@ -46,13 +46,13 @@ touch lost-2 && rm health-fails-g1 && run 0 system drain g4 --reason mine &&
     within 20 system_has g3 '.drained == false' && system_has g4 .drained && run 0 system undrain g4
 ok "a lost GPU is drained; a passed check ends only its own drain"
 
-same "$(wafer -o json run --plan --gpus 8 --limit 1h true | jq -r .item.cost_at_most.amount)" \
+same "$(wafer -o json run --plan --gpus 8 --launch per_rank --limit 1h true | jq -r .item.cost_at_most.amount)" \
     "$(wafer -o json run --plan --queue node --limit 1h true | jq -r .item.cost_at_most.amount)"
 ok 'eight GPUs cost as much as their server'
 
-run 0 run --gpus 3 sh -c 'echo $WORLD_SIZE/$CUDA_VISIBLE_DEVICES' && out_has 3/0,1,2 &&
+run 0 run --gpus 3 --launch per_rank sh -c 'echo $WORLD_SIZE/$CUDA_VISIBLE_DEVICES' && out_has 3/0,1,2 &&
     same "$(xargs <calls)" 'prolog 1 g1,g2,g3 0,1,2 epilog 1 g1,g2,g3 0,1,2'
-ok '--gpus starts a rank on each, between the prolog and the epilog'
+ok 'a rank starts on each GPU, between the prolog and the epilog'
 expected="1 $(id -un) $(id -u) $(id -u) 0,1,2 $(uname -n | cut -d. -f1)"
 same "$(cat prolog.slurm epilog.slurm | xargs)" "prolog_slurmd $expected epilog_slurmd $expected"
 ok "the hooks get Slurm's variables"
@@ -92,7 +92,7 @@ held = b"x" * (60 << 20)
 while time.process_time() < 0.2: pass'
 await measured
 END
-id=$(start --gpus 2 ./busy) && within 30 is "$id" '.use | .gpu_percent == 15 and .cpu_ms > 0' true && run 0 top && out_has 15% &&
+id=$(start --gpus 2 --launch per_rank ./busy) && within 30 is "$id" '.use | .gpu_percent == 15 and .cpu_ms > 0' true && run 0 top && out_has 15% &&
     touch measured && ends 0 "$id" && run 0 show "$id" && out_has 'GPU 15%' && run 0 report "$id" && out_has 'CPU cores' &&
     is "$id" '.use | .cpu_ms >= 390 and .peak_memory_bytes > 60e6 and .peak_memory_bytes < 400e6 and .peak_gpu_memory_bytes == 2147483648' true
 ok 'CPU, memory and GPU use are measured'
@@ -101,8 +101,8 @@ program idles <<'END'
 trap 'exit 0' TERM
 echo kept >"$D/file" && sleep 999 & wait
 END
-id=$(start --gpus 2 --max-idle 30s --set stop.idle_gpus.below=21 ./idles) && within 30 runs "$id" &&
-    other=$(start --gpus 2 --max-idle 30s --set stop.idle_gpus.below=36 ./idles) && within 180 is "$id" .state HELD &&
+id=$(start --gpus 2 --launch per_rank --max-idle 30s --set stop.idle_gpus.below=21 ./idles) && within 30 runs "$id" &&
+    other=$(start --gpus 2 --launch per_rank --max-idle 30s --set stop.idle_gpus.below=36 ./idles) && within 180 is "$id" .state HELD &&
     has_event "$id" 'below 21% load for 30s' && exported "$id" idled && test -s idled/file &&
     within 60 is "$other" '.use.run_ms > 55000' true && runs "$other" && run 0 cancel -y "$id" "$other" && ends 3 "$other" &&
     run 65 run --max-idle 5s true && run 65 run --max-idle 5m --set stop.idle_gpus.below=0 true
@@ -151,7 +151,7 @@ id=$(start --name broken --array 1-24 false) && ends 1 "$id" &&
     same "$(count "$id" '.state == "FAILED" and .attempt == 1')/$(quarantined)" '24/[]'
 ok 'a broken script is not retried and quarantines nothing'
 
-run 0 run --gpus 8 true && id=$(start --array 1-40 sh -c '[ $CUDA_VISIBLE_DEVICES != 0 ] && sleep 1') && ends 0 "$id" &&
+run 0 run --gpus 8 --launch per_rank true && id=$(start --array 1-40 sh -c '[ $CUDA_VISIBLE_DEVICES != 0 ] && sleep 1') && ends 0 "$id" &&
     same "$(count "$id" '.state == "SUCCEEDED"')/$(quarantined)" '40/["g1"]'
 ok 'one bad device loses none of 40 tasks, and is quarantined'
 
@@ -160,7 +160,7 @@ run 0 system undrain g1 && id=$(start --array 1-14 sh -c '[ $WAFER_ARRAY_INDEX -
 ok 'tasks with bad parameters quarantine nothing, even if all fail on one system'
 
 for launch in plain per_rank; do
-    run 0 run --gpus 8 true && id=$(start --gpus 2 --launch $launch --array 1-16 sh -c 'case $CUDA_VISIBLE_DEVICES in *1*) exit 1;; esac; sleep 1') &&
+    run 0 run --gpus 8 --launch per_rank true && id=$(start --gpus 2 --launch $launch --array 1-16 sh -c 'case $CUDA_VISIBLE_DEVICES in *1*) exit 1;; esac; sleep 1') &&
         ends 0 "$id" && same "$(count "$id" '.state == "SUCCEEDED"')/$(quarantined | sed 's/"g2"//')" '16/[]' &&
         wafer events -n 10000 | grep -q 'failed at once on g1,g2 '
     ok "tasks with two GPUs are retried, and the healthy GPU is not quarantined ($launch)"

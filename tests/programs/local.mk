@@ -6,6 +6,7 @@ dist_check_SCRIPTS += tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/fetch.sh tests/programs/python_project.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/reuse.sh tests/programs/host_access.sh tests/programs/outage.sh \
+  tests/programs/ranks.sh \
   tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh \
   tests/programs/forecast.sh tests/programs/stale.sh tests/programs/user_drill.sh tests/programs/warnings.sh
 EXTRA_DIST += tests/programs/lib.sh tests/peers/nvidia-smi \

@@ -10,7 +10,7 @@ exit "${1:-0}"
 END
 printf '#!/bin/sh\necho "$1" >>%s/fenced && test -e %s/off."$1"\n' "$PWD" "$PWD" >fence && chmod +x fence
 has_exited() { [ -s "pid.$1.0" ] && is_gone "$(cat "pid.$1.0")"; }
-running() { job=$(start "$@") && within 30 test -s "pid.$job.0" && within 30 runs "$job" && echo "$job"; }
+running() { job=$(start --launch per_rank "$@") && within 30 test -s "pid.$job.0" && within 30 runs "$job" && echo "$job"; }
 has_come() { [ "$(date +%s)" -ge "$1" ]; }
 host_of() { field "$1" '.systems.allocated[0][:1]'; }
 signal_agent() { kill "-$2" "$(cat "$folder/$1.pid")"; }

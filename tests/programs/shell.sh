@@ -13,8 +13,8 @@ for set in $(grep -E '^Sig(Blk|Ign)' /proc/self/status | cut -f2); do echo $((0x
 printf 'arguments:' && printf ' [%s]' "$@" && echo
 echo "input: $(wc -c)"
 echo 'an error' >&2
-env -0 | tr '\n\0' ' \n' | grep -Ev '^(WAFER|SLURM|SBATCH|TORCHELASTIC)_|^(_|OLDPWD|SHLVL|HOSTNAME|XDG_RUNTIME_DIR|TMPDIR|PATH|BASH_ENV|ENVIRONMENT|SLURMD_NODENAME)=' |
-    grep -Ev '^((LOCAL_|GROUP_|NODE_)?RANK|(LOCAL_)?WORLD_SIZE|MASTER_(ADDR|PORT)|GLOO_SOCKET_IFNAME|APPTAINER_BIND|[A-Z]*_VISIBLE_DEVICES)=' | sort
+env -0 | tr '\n\0' ' \n' | grep -Ev '^(WAFER|SLURM|SBATCH)_|^(_|OLDPWD|SHLVL|HOSTNAME|XDG_RUNTIME_DIR|TMPDIR|PATH|BASH_ENV|ENVIRONMENT|SLURMD_NODENAME)=' |
+    grep -Ev '^(GLOO_SOCKET_IFNAME|APPTAINER_BIND|[A-Z]*_VISIBLE_DEVICES)=' | sort
 printf 'no newline' && exit "$STATUS"
 END
 chmod +x probe
@@ -120,14 +120,14 @@ END
 run 0 run --systems 2 bash -c true && err_has 'the shell runs 2 times' &&
     run 0 run --systems 2 sh -c 'echo $RANK' && ! err_has 'the shell runs' && run 0 run sh -c true && ! err_has 'the shell runs'
 ok 'a shell that will run several times is announced'
-run 1 run sh -c 'echo $RANK; echo no process group >&2; exit 1' && out_has 0 && err_has 'try --launch plain' &&
-    run 1 run sh -c 'echo ModuleNotFoundError >&2; exit 1' && ! err_has 'try --launch' && run 1 run --launch plain false && ! err_has 'try --launch' &&
-    run 1 run sh -c 'echo step 1 loss 2; exit 1' && ! err_has 'try --launch'
-ok 'a single rank keeps RANK, and its early failure suggests --launch plain'
+run 1 run --launch per_rank sh -c 'echo $RANK; echo no process group >&2; exit 1' && out_has 0 && err_has 'try --launch plain' &&
+    run 1 run --launch per_rank sh -c 'echo ModuleNotFoundError >&2; exit 1' && ! err_has 'try --launch' && run 1 run --launch plain false && ! err_has 'try --launch' &&
+    run 1 run --launch per_rank sh -c 'echo step 1 loss 2; exit 1' && ! err_has 'try --launch'
+ok 'the early failure of the only rank suggests --launch plain'
 
 cat >ranked.py <<'END'
 #!/usr/bin/env python3
-import os, sys, traceback
+import os, sys
 case = sys.argv[-1]
 def ddp_init_group():
     raise ValueError("Not enough GPUs available!")
@@ -137,8 +137,6 @@ if case == "trained":
     print("step 1 loss 2\nstep 2 loss 1", flush=True)
 if case == "lora":
     raise KeyError("lora_rank or LORA_RANK")
-if case == "always":
-    raise KeyError("WORLD_SIZE")
 if case == "group" and "RANK" in os.environ:
     ddp_init_group()
 try:
@@ -146,59 +144,21 @@ try:
 except AssertionError:
     if case == "chained":
         raise OSError("another error")
-    if case != "handled":
-        raise
-    traceback.print_exc()
-if case == "handled":
-    raise OSError("another error")
+    raise
 END
 rm bin/python3 # the stand-in of the cases above
 chmod +x ranked.py
-cp ranked.py bin/ranked-train
 program wrapper <<'END'
 python3 ranked.py
 END
-ends_in() { # STATUS ATTEMPT ARGUMENT...
-    status=$1 attempt=$2 && shift 2
-    run "$status" run "$@" &&
-        is "$(last_job)" .attempt "$attempt"
-}
-for command in 'python3 ranked.py' './ranked.py chained' 'ranked-train group' 'env ranked-train'; do
+for command in 'python3 ranked.py' './ranked.py chained' './ranked.py group' './ranked.py trained' ./wrapper; do
     # shellcheck disable=SC2086 # the words of a command
-    ends_in 0 2 $command &&
-        err_has 'starts again without RANK'
-    ok "$command starts again without RANK"
+    run 0 run $command && is "$(last_job)" .attempt 1 &&
+        run 1 run --systems 1 $command && err_has 'try --launch plain' && is "$(last_job)" .attempt 1 &&
+        run 0 explain "$(last_job)" && out_has 'try --launch plain'
+    ok "$command succeeds without RANK; with it, the job fails and gets advice"
 done
-ends_in 1 2 python3 ranked.py always &&
-    ! err_has 'try --launch'
-ok 'a Python command gets only one such attempt'
-ends_in 1 1 python3 ranked.py lora &&
-    ! err_has 'try --launch' &&
-    ends_in 1 1 python3 ranked.py handled &&
-    ends_in 1 1 python3 ranked.py trained
-ok 'it gets none after another error, or after a step'
-err_has 'try --launch plain'
-ok 'such a late failure still gets advice'
-ends_in 1 1 --launch per_rank python3 ranked.py &&
-    ends_in 1 1 --systems 2 python3 ranked.py &&
-    ends_in 1 1 --set retry.max=0 python3 ranked.py
-ok 'nor with an explicit launch, two ranks or retry.max=0'
-cat >needs_rank.py <<'END'
-import os
-def init_process_group():
-    if not os.path.exists("port.tried"):
-        open("port.tried", "w")
-        raise OSError("address already in use")
-    print(os.environ["RANK"])
-init_process_group()
-END
-set -- --set retry.max=1 --set 'retry.backoff={first: 0.01s, max: 0.01s}'
-ends_in 0 3 "$@" python3 needs_rank.py &&
-    ends_in 1 3 "$@" python3 ranked.py always
-ok 'a retry has RANK again if the program has also failed without it'
-ends_in 1 1 sh -c 'python3 ranked.py' &&
-    ends_in 1 1 ./wrapper ranked.py &&
-    run 0 explain "$(last_job)" &&
-    out_has 'try --launch plain'
-ok 'a shell script only gets advice, also from explain'
+run 1 run --systems 1 python3 ranked.py lora && ! err_has 'try --launch' &&
+    run 1 run --systems 2 python3 ranked.py && ! err_has 'try --launch'
+ok 'another error gets no advice, and neither do two ranks'
 finish

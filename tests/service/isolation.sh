@@ -56,7 +56,7 @@ ok 'a job beside them finishes in one attempt'
 
 limits='cd /sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup) && echo $(cat memory.max cpu.max ../cpu.weight)'
 printf '#!/bin/sh\n#SBATCH --mem=64 -c 3 --gpus=2 -o limits\n%s\n' "$limits" >job.sh
-job --gpus 2 --mem 50M --cpus-per-task 1 sh -c "touch /dev/shm/left && $limits" && out_has '52428800 200000 100000 200' &&
+job --gpus 2 --launch per_rank --mem 50M --cpus-per-task 1 sh -c "touch /dev/shm/left && $limits" && out_has '52428800 200000 100000 200' &&
     [ ! -e /dev/shm/left ] && as user1 env HOME=/home/user1 wafer submit --wait job.sh >"$folder/out" 2>&1 &&
     same "$(cat limits)" '67108864 300000 100000 200'
 ok '--mem, --cpus-per-task and their #SBATCH forms set the cgroup, and /dev/shm is private'

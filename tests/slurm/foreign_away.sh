@@ -41,7 +41,7 @@ echo run >>~/"runs.$WAFER_JOB_ID"
 while :; do sleep 0.2; done
 END
 
-on_cluster() { start --queue cluster --gpus 1 "$@"; }
+on_cluster() { start --queue cluster --gpus 1 --launch per_rank "$@"; }
 have_run() { for job; do test -e "$far/runs.$job" || return; done; }
 ran() { same "$(wc -l <"$far/runs.$1")" "$2"; } # JOB TIMES
 elapsed_s() { cluster_run squeue -h -j "$(slurm_id "$1")" -o %M | awk -F: '{ print $1 * 60 + $2 }'; } # JOB
@@ -61,7 +61,7 @@ foreign_start 2 OverTimeLimit=5 && foreign_up --setup 'source ~/venv/bin/activat
     printf '%s: 8s\n' lease program_lease >>"$site" && come_back && mkdir "$far/project" && cp helpers work saver "$far/project" &&
     chown -R 7001 "$far/project" && wafer_systems drain &&
     trainer=$(with "$settings" on_cluster --snapshot --secret HF_TOKEN --framework transformers --output-dir out python train.py) &&
-    moved=$(start --queue wafer --output-dir out --fallback cluster --set fallback.program.workdir=/u/grace/project \
+    moved=$(start --launch per_rank --queue wafer --output-dir out --fallback cluster --set fallback.program.workdir=/u/grace/project \
         --set fallback.after=1s --set fallback.return_after=1s ./saver) &&
     within 60 have_run "$moved" && within 120 logged "$trainer" 'a step' && limit "$moved" "$trainer" &&
     go_away && within 120 have_left "$trainer" "$moved" &&

@@ -62,7 +62,7 @@ ok 'a program that fits one host waits for one'
 printf '#!/bin/sh\n' >mpirun && chmod +x mpirun && echo 'from mpi4py import MPI' >ranks.py &&
     run 0 run --gpus 16 ./mpirun hello && grep -q 'mpirun starts 2 times.*sbatch' "$folder/out" "$folder/err" &&
     run 0 run --gpus 8 ./mpirun hello && ! grep -q sbatch "$folder/out" "$folder/err" &&
-    run 0 run --gpus 2 sh -c ': python ranks.py' && grep -q 'ranks.py uses MPI.*sbatch' "$folder/out" "$folder/err"
+    run 0 run --gpus 2 --launch per_rank sh -c ': python ranks.py' && grep -q 'ranks.py uses MPI.*sbatch' "$folder/out" "$folder/err"
 ok 'separate launchers and separate rank 0s get a warning'
 cp mpirun deepspeed && run 0 run --gpus 16 ./deepspeed train.py && has_event "$(last_job)" 'WARNING.*deepspeed does not learn' &&
     run 0 run --gpus 8 ./deepspeed train.py && ! err_has 'does not learn' && ! has_event "$(last_job)" WARNING

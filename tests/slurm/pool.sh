@@ -37,12 +37,12 @@ is_clean() { [ -z "$(ls shared)" ]; }
 within 60 is_clean
 ok 'it leaves nothing in TMPDIR'
 
-limits() { id=$(ulimit -St 3000 && start --queue four "$@" sh -c 'ulimit -St') && ends 0 "$id" && wafer logs --bare --stream out "$id"; }
+limits() { id=$(ulimit -St 3000 && start --queue four --launch per_rank "$@" sh -c 'ulimit -St') && ends 0 "$id" && wafer logs --bare --stream out "$id"; }
 same "$(limits)" "$(ulimit -St)" && same "$(limits --env WAFER_LIMITS=cpu=4000)" 4000
 ok "the submitter's limits do not lower those that Slurm gave, but explicit ones do"
 
 requests() { # GPUS NODES_AND_GRES
-    id=$(start --queue four ${1:+--gpus "$1"} true) && ends 0 "$id" &&
+    id=$(start --queue four --launch per_rank ${1:+--gpus "$1"} true) && ends 0 "$id" &&
         same "$(squeue -h -t all -j "$(slurm_id "$id")" -o '%D %b' | sed 's|gres[:/]||')" "$2"
 }
 requests 1 '1 gpu:1' && requests 8 '2 gpu:4' && requests '' '1 gpu:4'

@@ -12,7 +12,7 @@ program waits <<'END'
 echo "rank $RANK of $WORLD_SIZE in attempt $WAFER_ATTEMPT"
 await "go.$WAFER_JOB_ID"
 END
-waiting() { id=$(start --queue gpu "$@" ./waits) && within 60 logged "$id" 'rank 0'; }
+waiting() { id=$(start --queue gpu --launch per_rank "$@" ./waits) && within 60 logged "$id" 'rank 0'; }
 finishes() { touch "go.$id" && ends 0 "$id"; }
 is_completed() { [ "$(squeue -h -t all -j "$(slurm_id "$id")" -o %T)" = COMPLETED ]; }
 

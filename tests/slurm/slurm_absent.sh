@@ -46,7 +46,7 @@ END
 
 come_back() { run 0 up && personal=$(sed -n 's/.*as process //p' "$folder/out"); }
 go_away() { kill -KILL "$personal" && within 20 is_gone "$personal"; }
-on_slurm() { start --queue gpu "$@"; }
+on_slurm() { start --queue gpu --launch per_rank "$@"; }
 have_run() { for job; do test -e "runs.$job" || return; done; }
 ran() { same "$(wc -l <"runs.$1")" "$2"; } # JOB TIMES
 has_node() { squeue -h -o %j | grep -q "^wafer-$1-"; }

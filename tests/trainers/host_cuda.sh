@@ -37,7 +37,7 @@ del ballast
 for step in waferd.resumable(range(1)):
     model[0]
 END
-id=$(start --gpus 1 --set retry.max=0 "$cuda_python" train.py) && within 300 logged "$id" 'trained on\|Error' && logged "$id" 'trained on 1 GPU' &&
+id=$(start --gpus 1 --launch per_rank --set retry.max=0 "$cuda_python" train.py) && within 300 logged "$id" 'trained on\|Error' && logged "$id" 'trained on 1 GPU' &&
     within 60 is "$id" '.use.peak_gpu_memory_bytes >= 64 * 1048576' true
 ok 'a job sees only its GPU, and its memory there is measured'
 touch measured && ends 1 "$id" && logged "$id" 'not subscriptable' && logged "$id" 'try --launch plain'

@@ -20,7 +20,7 @@ done <<'END'
 1 per_host tune run recipe
 2 per_host tune run --nproc_per_node 2 recipe
 2 per_host llamafactory-cli train a.yaml
-1 per_rank llamafactory-cli train a.yaml
+1 plain llamafactory-cli train a.yaml
 2 per_rank,per_rank axolotl train a.yaml --launcher python
 2 per_host swift sft
 2 per_rank,per_rank swift build
@@ -35,8 +35,8 @@ done <<'END'
 2 per_rank,per_rank --launch per_rank trl sft
 1 per_rank python3.0 train.py trl sft
 1 per_rank python3.0 -u
-1 per_rank torchrun train.py
-1 per_rank trainer --num_processes 1
+1 per_host torchrun train.py
+1 plain trainer --num_processes 1
 1 per_rank tune ls
 END
 

@@ -58,10 +58,10 @@ chmod +x bin/csctl && echo '{"items": [{}, {}]}' >all && echo '{}' >broken && PA
     cp all broken && ! PATH=$PWD/bin:$PATH sh health >said && grep -q 'no working system' said && rm all && ! PATH=$PWD/bin:$PATH sh health >said 2>&1
 ok "the guide's health program fails if no system works, or if csctl does"
 
-run 0 run -d --hold --fallback gpu --fallback-gpus 12 true && err_has 'it has 1 system in pool wafer, and 12 GPUs on 2 nodes in pool gpu' &&
+run 0 run -d --hold --fallback gpu --fallback-gpus 12 --launch per_rank true && err_has 'it has 1 system in pool wafer, and 12 GPUs on 2 nodes in pool gpu' &&
     run 0 run -d --hold --systems 3 --fallback gpu --set fallback.systems=1 true && err_has '3 systems in pool wafer, and 8 GPUs on 1 node' &&
-    run 65 run -d --fallback gpu --fallback-gpus 24 true && err_has 'has at most 2 systems' &&
-    run 65 run -d --queue gpu --fallback wafer --fallback-gpus 2 true && err_has 'have no GPUs'
+    run 65 run -d --fallback gpu --fallback-gpus 24 --launch per_rank true && err_has 'has at most 2 systems' &&
+    run 65 run -d --queue gpu --fallback wafer --fallback-gpus 2 --launch per_rank true && err_has 'have no GPUs'
 ok 'the submission prints both sizes, and refuses one that the pool cannot hold'
 printf '#!/bin/sh\n' >bin/torchrun && chmod +x bin/torchrun &&
     run 0 run -d --hold --fallback gpu --fallback-gpus 4 bin/torchrun --nproc_per_node 2 t.py && err_has 'sets its own number of ranks' &&
@@ -79,7 +79,7 @@ await never
 END
 training() {
     wafer cancel -q --now "$id" >/dev/null 2>&1
-    within 30 all_free && id=$(start --fallback gpu "$@" ./train) && within 30 has_verified "$id" 5
+    within 30 all_free && id=$(start --launch per_rank --fallback gpu "$@" ./train) && within 30 has_verified "$id" 5
 }
 training --fallback-gpus 2 && copy=$(wafer -q fallback "$id" --drill 2>"$folder/err") && ends 1 "$copy" &&
     is "$copy" '.detail | test("drill failed: after the move, the total number of steps is 60, but was 120")' true

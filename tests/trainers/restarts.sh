@@ -90,7 +90,7 @@ echo '  File "distributed_c10d.py", line 895, in init_process_group' >&2
 exit 1
 END
 touch go &&
-    run 1 run --set retry.max=0 ./lacks_nccl &&
+    run 1 run --set retry.max=0 --launch per_rank ./lacks_nccl &&
     err_has 'try --launch plain'
 ok 'a process group that fails after a bar suggests --launch plain'
 finish

@@ -24,6 +24,8 @@ killed() {
 
 undisturbed ddp.yaml
 ok 'the DDP example runs'
+id=$(start python train_ddp.py --output_dir alone --steps 10) && succeeds "$id" && test -s alone/model.pt
+ok 'it also runs as one process without RANK'
 killed file --resume model.pt step-100.pt train_ddp.py
 killed dcp --resume model.pt step-100/.metadata.tmp train_ddp.py --dcp
 id=$(start --systems 2 --launch per_host torchrun train_ddp.py --output_dir '${WAFER_CKPT_DIR}') && succeeds "$id" &&

@@ -9,6 +9,7 @@
 #include "model/job/program.h"
 #include "model/program_resources.h"
 #include "model/rerun_labels.h"
+#include "model/trainer/default_launch.h"
 
 /* 0 unless the label names an earlier submission. */
 static uint64_t labelled_id(const Wafer__Job *job, const char *label)
@@ -138,14 +139,16 @@ bool runs_have_same_arguments(const Wafer__JobSpec *a, const Wafer__JobSpec *b)
            are_same_words(left->args, left->n_args, right->args, right->n_args);
 }
 
-/* A rerun drops EXACT_OUTPUT_VARIABLE, which only says how the first submission was followed. */
+/* A rerun drops EXACT_OUTPUT_VARIABLE, which only says how the first submission was followed.
+ * It may also drop DEFAULT_LAUNCH_VARIABLE, which no program reads. */
 static bool has_variables_of(const Wafer__Program *program, const Wafer__Program *other)
 {
     for (size_t i = 0; i < other->n_env; i++) {
         const Wafer__KeyValue *variable = other->env[i];
         const char *value = program_variable(program, variable->key);
         bool is_equal = value && strcmp(value, variable->value) == 0;
-        if (!is_equal && strcmp(variable->key, EXACT_OUTPUT_VARIABLE) != 0)
+        if (!is_equal && strcmp(variable->key, EXACT_OUTPUT_VARIABLE) != 0 &&
+            strcmp(variable->key, DEFAULT_LAUNCH_VARIABLE) != 0)
             return false;
     }
     return true;

@@ -556,7 +556,7 @@ static void set_fallback_defaults(Wafer__FallbackSpec *fallback)
     }
 }
 
-/* One server uses all of its replica's GPUs, whereas `wafer run --gpus` starts a rank on each. */
+/* One server uses all of its replica's GPUs, whereas --gpus otherwise counts a rank for each. */
 static void keep_one_rank(struct command *command)
 {
     if (command_has(command, FLAG_GPUS))

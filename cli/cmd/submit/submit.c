@@ -25,6 +25,7 @@
 #include "cli/personal/session.h"
 #include "cli/personal/slurm_start.h"
 #include "cli/spec/resources/batch_spec.h"
+#include "cli/spec/launch_request.h"
 #include "cli/spec/launcher.h"
 #include "cli/spec/code/linked_data.h"
 #include "cli/spec/code/needed_paths.h"
@@ -45,6 +46,7 @@
 #include "model/message.h"
 #include "model/job/program.h"
 #include "model/program_resources.h"
+#include "model/trainer/default_launch.h"
 
 /* An array is one submission of many jobs, whose ids rise from the first. */
 static size_t count_jobs(const Wafer__JobSpec *spec)
@@ -192,14 +194,37 @@ static void warn_of_program(const struct command *command, struct connection *co
                          spec->program->env[i]->key);
 }
 
+/* If the key is in use, its job may be one that was stored without program.launch. */
+static int call_with_any_launch(const struct command *command, struct connection **connection,
+                                Wafer__Request *request, const char *expected,
+                                Wafer__Response **response)
+{
+    Wafer__JobSpec *spec = request->submit->spec;
+    bool has_chosen = command_has(command, FLAG_KEY) && command_runs_program(command) &&
+                      spec->program->has_launch && !launch_request_names_mode(command);
+    int exit = connection_call_expecting(connection, request, RESPONSE_HAS_JOBS,
+                                         has_chosen ? "E_KEY" : expected, response);
+
+    if (exit || !has_chosen || (*response)->body_case != WAFER__RESPONSE__BODY_ERROR)
+        return exit;
+    response_free(TAKE(*response));
+    Wafer__JobSpec *without = request->submit->spec = MESSAGE_COPY(spec);
+    default_launch_forget(without->program);
+    UNSET(without->program, launch);
+    exit = connection_call_expecting(connection, request, RESPONSE_HAS_JOBS, expected, response);
+    request->submit->spec = spec;
+    wafer__job_spec__free_unpacked(without, NULL);
+    return exit;
+}
+
 /* If the key is in use, its job may differ only in the variables of another shell. */
 static int call_submit(const struct command *command, struct connection **connection,
                        Wafer__Request *request, const char *expected, Wafer__Response **response)
 {
     Wafer__Program *program = request->submit->spec->program;
     owned(free) char *earlier = private_env_of_key(command, program);
-    int exit = connection_call_expecting(connection, request, RESPONSE_HAS_JOBS,
-                                         earlier ? "E_KEY" : expected, response);
+    int exit =
+        call_with_any_launch(command, connection, request, earlier ? "E_KEY" : expected, response);
 
     if (!exit && (*response)->body_case != WAFER__RESPONSE__BODY_ERROR) {
         private_env_record_key(command, program);
@@ -207,8 +232,7 @@ static int call_submit(const struct command *command, struct connection **connec
         response_free(TAKE(*response));
         free(program->env_file);
         program->env_file = TAKE(earlier);
-        exit =
-            connection_call_expecting(connection, request, RESPONSE_HAS_JOBS, expected, response);
+        exit = call_with_any_launch(command, connection, request, expected, response);
     }
     return exit;
 }

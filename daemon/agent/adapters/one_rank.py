@@ -1,4 +1,4 @@
-"""A job with one rank has RANK and LOCAL_RANK. Accelerate therefore starts torch.distributed, unlike in a plain run.
+"""With `launch: per_rank`, a single rank has RANK. Accelerate then starts torch.distributed, unlike in a plain run.
 
 It may also wrap the model in DistributedDataParallel: release 1.7 does on a GPU, and 1.13 still does under use_cpu.
 """

@@ -67,7 +67,8 @@ struct start_facts {
     unsigned port;
 };
 
-/* Whether the only rank runs as with `launch: plain`, because it has failed with RANK. */
+/* Whether the only rank runs as with `launch: plain`. A stored job has DISTRIBUTED_FAILED if an
+ * earlier release has restarted it without RANK. */
 static inline bool attempt_omits_rank(const struct attempt *attempt)
 {
     uint32_t past = attempt->launch->start->past_setbacks;

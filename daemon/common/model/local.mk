@@ -71,6 +71,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/series/load.c daemon/common/model/series/load.h \
   daemon/common/model/site/agent_options.c daemon/common/model/site/agent_options.h \
   daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
+  daemon/common/model/trainer/default_launch.c daemon/common/model/trainer/default_launch.h \
   daemon/common/model/trainer/command_line.c daemon/common/model/trainer/command_line.h \
   daemon/common/model/trainer/fallback_size.c daemon/common/model/trainer/fallback_size.h \
   daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \

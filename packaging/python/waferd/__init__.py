@@ -185,6 +185,7 @@ def submit(command: str | Sequence[Word], *, cwd: Word | None = None, **flags: F
     """Submit a program, as `wafer run --detach` does in the directory `cwd`.
 
     A string is a shell command. With `array`, the result's ID stands for the whole array.
+    With several GPUs, a command without a launcher or a framework needs `launch`: "per_rank" or "plain".
     """
     if refused := flags.keys() & {"plan", "wait", "follow", "stdin", "pty"}:
         raise Error(f"submit() only submits the job, so it does not take {min(refused)}", code="E_USAGE")

@@ -8,6 +8,7 @@
 #include "exec/files/sharing.h"
 #include "model/job/program.h"
 #include "model/message.h"
+#include "model/trainer/default_launch.h"
 #include "model/trainer/framework.h"
 
 /* Whether only the job's framework writes its saves. Another trainer may have other names. */
@@ -27,7 +28,7 @@ static bool has_known_ranks(const struct attempt *attempt)
 
     if (framework_of_trainer(program))
         return program->launch == WAFER__PROGRAM__LAUNCH__per_rank && attempt->world_size > 1;
-    return program->launch != WAFER__PROGRAM__LAUNCH__plain;
+    return program->launch != WAFER__PROGRAM__LAUNCH__plain || default_launch_is_used(program);
 }
 
 void job_files_init(struct job_files *job_files, const struct attempt *attempt,

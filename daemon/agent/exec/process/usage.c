@@ -23,6 +23,7 @@
 #include "io/system.h"
 #include "model/message.h"
 #include "model/series/load.h"
+#include "model/trainer/default_launch.h"
 #include "spool/gpus.h"
 #include "spool/spool.h"
 
@@ -295,8 +296,10 @@ static void warn_of_requests(const struct attempt *attempt, struct job_log *job_
     const Wafer__Program *program = attempt->spec->program;
     owned(free) char *devices = gpus_visible(launch, 0, launch->n_systems);
     uint32_t gpus = *devices ? devices_count(devices) : launch->host_gpus;
+    bool has_chosen_plain =
+        program->launch == WAFER__PROGRAM__LAUNCH__plain && !default_launch_is_used(program);
 
-    if (program->launch != WAFER__PROGRAM__LAUNCH__plain && gpus > attempt->local_ranks)
+    if (!has_chosen_plain && gpus > attempt->local_ranks)
         job_log_warn(job_log,
                      "the job holds %" PRIu32 " GPUs on this host but starts %" PRIu32
                      " rank%s; --ranks-per-system gpu starts one for each GPU",

@@ -31,6 +31,7 @@
 #include "model/message.h"
 #include "model/program_resources.h"
 #include "model/trainer/adapt.h"
+#include "model/trainer/default_launch.h"
 #include "model/trainer/framework.h"
 #include "net/channel.h"
 #include "spool/processes.h"
@@ -531,6 +532,8 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
         attempt->world_size = attempt->ranks_per_system * start->gang->system_count;
         attempt->first_rank = attempt->ranks_per_system * start->gang->first_system;
     }
+    if (default_launch_is_used(spec->program)) /* a move or --systems may have changed the size */
+        default_launch_set(spec->program, attempt->world_size > 1);
     self.job_log = (struct job_log){
         .attempt = attempt, .secrets = &self.facts.secrets, .on_line = on_line, .userdata = &self
     };

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "model/image/image.h"
 #include "model/message.h"
+#include "model/trainer/default_launch.h"
 
 static void move_words(char ***to, size_t *to_count, char ***from, size_t *from_count)
 {
@@ -34,7 +35,7 @@ static void replace_framework(Wafer__JobSpec *spec, Wafer__FallbackProgram *othe
         spec->checkpoint = message_create(&wafer__checkpoint_spec__descriptor);
     spec->checkpoint->has_format = other->framework_rules->has_format;
     spec->checkpoint->format = other->framework_rules->format;
-    if (!program->batch)
+    if (!program->batch && !default_launch_is_used(program))
         UNSET(program, launch);
     while (program->n_resume_args > 0)
         free(program->resume_args[--program->n_resume_args]);
@@ -52,8 +53,10 @@ bool program_adapt(Wafer__JobSpec *spec, const char *pool)
     bool inherits_format = !other->framework_rules;
     if (other->framework_rules)
         replace_framework(spec, other);
-    if (other->has_launch && !program->batch)
+    if (other->has_launch && !program->batch) {
+        default_launch_forget(program);
         SET(program, launch, other->launch);
+    }
     if (other->n_command) {
         move_words(&program->command, &program->n_command, &other->command, &other->n_command);
         free(TAKE(program->script));

@@ -8,6 +8,7 @@
 #include "model/program_resources.h"
 #include "model/trainer/adapt.h"
 #include "model/trainer/command_line.h"
+#include "model/trainer/default_launch.h"
 
 #define KEEP(name) WAFER__FALLBACK_SPEC__KEEP__##name
 
@@ -44,8 +45,9 @@ uint32_t job_native_gpus(const Wafer__JobSpec *spec, const char *pool)
     Wafer__JobSpec *adapted = MESSAGE_COPY(spec);
     program_adapt(adapted, pool);
     const Wafer__Program *program = adapted->program;
-    uint32_t gpus =
-        program->launch == WAFER__PROGRAM__LAUNCH__per_rank ? program->ranks_per_system ?: 1 : 0;
+    bool has_gpu_per_rank =
+        program->launch == WAFER__PROGRAM__LAUNCH__per_rank || default_launch_is_used(program);
+    uint32_t gpus = has_gpu_per_rank ? program->ranks_per_system ?: 1 : 0;
     command_line_parse(program, &line);
     for (size_t i = 0; i < line.count; i++)
         gpus = line.statements[i].launcher ? 0 : gpus;
