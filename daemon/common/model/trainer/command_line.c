@@ -365,22 +365,6 @@ bool command_line_counts_ranks(const struct command_line *line)
     return false;
 }
 
-bool command_line_is_direct_python(const Wafer__Program *program, const char *script)
-{
-    owned(command_line_done) struct command_line line;
-
-    command_line_parse(program, &line);
-    if (!line.count || line.shell_text || line.runs_shell || has_launcher(&line))
-        return false;
-    if (line.main || !script)
-        return true;
-    const struct strings *words = &line.statements[0].words;
-    for (size_t i = 0; i < (is_wrapped(words) ? words->count : 1); i++)
-        if (strcmp(basename(words->items[i]), basename(script)) == 0)
-            return true;
-    return false;
-}
-
 static bool learns_hosts(const struct statement *statement, uint32_t host_ranks)
 {
     const struct launcher *launcher = statement->launcher;

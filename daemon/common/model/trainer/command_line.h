@@ -73,10 +73,6 @@ bool command_word_is_option(const char *word, const char *pattern);
 
 /* Whether a command takes a launcher's option for the number of ranks. */
 bool command_line_counts_ranks(const struct command_line *line);
-/* Whether the command runs Python directly, with no shell and no launcher. That is so for
- * `python train.py`, and for `fairseq-train` if `script` is the path of that file. `script` is the
- * main file of a Python process of the job. If that is NULL, any unknown command counts. */
-bool command_line_is_direct_python(const Wafer__Program *program, const char *script);
 /* For a job on several hosts, each with `host_ranks` ranks: a warning if its launcher does not
  * learn those hosts, or NULL. The caller frees it. */
 char *command_line_hosts_warning(const Wafer__Program *program, uint32_t host_ranks);
