@@ -427,6 +427,10 @@ class Transformers(Case):
         self.assert_same(attempt, self.plain(train), 20)
         self.assertEqual(attempt.warnings, "")
 
+    def test_another_host_keeps_the_fact_that_the_adapter_has_run(self):
+        attempt = self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")
+        self.assertEqual(attempt.facts("adapted", host=1), [{"fact": "adapted", "keep": True, "call": "transformers"}])
+
     def test_a_save_for_other_ranks_stays_and_names_their_number(self):
         self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")
         (self.job.out / "checkpoint-10/optimizer.pt").write_text("as if it had two shards")

@@ -7,11 +7,12 @@ site_with ''
 cat >>helpers <<'END'
 home=${PYTHONPATH%%:*}/adapter out=$WAFER_OUTPUT_DIR
 fact() { echo "{\"fact\": \"$1\"${2:+, $2}}" >>"$home/facts"; }
-begin() { fact begun && fact loaded "\"step\": ${1:-0}, \"total\": 40, \"saves_on_request\": ${2:-false}" && fact start '"keep": true'; }
+kept() { echo "\"keep\": true, \"call\": \"${call:-transformers 1 1}\""; }
+begin() { fact begun && fact loaded "\"step\": ${1:-0}, \"total\": 40, \"saves_on_request\": ${2:-false}" && fact start "$(kept)"; }
 step() { fact step "\"step\": $1${2:+, \"loss\": $2}"; }
 save() {
     mkdir -p "$out/checkpoint-$1" && echo "$1" >"$out/checkpoint-$1/rng_state.pth" && echo {} >"$out/checkpoint-$1/trainer_state.json"
-    fact "${2:-saved}" "\"keep\": true, \"path\": \"checkpoint-$1\", \"step\": $1"
+    fact "${2:-saved}" "$(kept), \"path\": \"checkpoint-$1\", \"step\": $1"
 }
 setting() { sed -n "s/^WAFER_ADAPTER_$1=//p" "$home/settings"; }
 END
@@ -59,25 +60,74 @@ program rejects <<'END'
 echo "attempt $WAFER_ATTEMPT has $(($# - 1)) arguments"
 [ $# = 1 ] || exit "$1"
 begin "${WAFER_RESUME_STEP:-0}" && step "${WAFER_ATTEMPT}0" && save "${WAFER_ATTEMPT}0"
-[ "$WAFER_ATTEMPT" -ge 4 ] || kill -KILL $$
+[ "$WAFER_ATTEMPT" -ge 3 ] || kill -KILL $$
 fact returned
 END
-for status in 2 0; do
-    trains --set 'retry.max=2' ./rejects $status && ends 0 "$id" && logged "$id" 'attempt 2 has 2' && logged "$id" 'attempt 3 has 0' &&
-        logged "$id" 'attempt 4 has 0'
-    ok "a script that rejects the resume arguments with status $status starts without them from then on, and uses no retry"
-done
-trains --set 'retry.max=1' --resume-args '--mine' ./rejects 2 && ends 1 "$id" && ! wafer logs "$id" | grep 'attempt [2-9] has 0'
+arguments() { wafer logs "$id" | sed -n 's/.*attempt . has \(.\) arguments/\1/p' | xargs; } # of each attempt
+trains ./rejects 2 && ends 0 "$id" && same "$(arguments)" '0 0 0' && has_no_warning
+ok 'a job with an adapter restarts with its own command'
+trains --set 'retry.max=1' --resume-args '--mine' ./rejects 2 && ends 1 "$id" && same "$(arguments)" '0 1 1'
 ok "the user's own resume arguments stay"
-program needs <<'END'
-case $WAFER_ATTEMPT in
-1) begin && step 10 && save 10 && kill -KILL $$ ;;
-2) exit 1 ;;
+
+# Each word of $STARTS says what one attempt does.
+program starts <<'END'
+echo "attempt $WAFER_ATTEMPT has $# arguments"
+action=$(echo "$STARTS" | cut -d ' ' -f "$WAFER_ATTEMPT") last=${WAFER_RESUME_STEP:-0}
+case $action in
+fails) exit 1 ;;
+skips) exit 0 ;;
+rejects) echo 'error: unrecognized arguments: --resume_from_checkpoint' >&2 && exit 2 ;;
+finishes) begin "$last" && step 40 && fact returned && exit ;;
+trains) begin "$last" ;;
+faults) begin "$last" && fact declined ;;
+declines) fact declined && home=. ;;
+lacks) home=. ;;
+searches) fact begun && fact adapted '"keep": true, "call": "transformers"' && fact loaded && home=. ;;
+changes) call='lightning 1 1' && begin "$last" ;;
 esac
-[ $# = 2 ] && begin 10 && step 40 && fact returned
+save $((last + 10)) && wafer ckpt announce "$out/checkpoint-$((last + 10))" --step $((last + 10))
+until wafer ckpt ls "$WAFER_JOB_ID" | grep -qi "@$((last + 10))\b.*verified"; do sleep 0.1; done
+kill -KILL $$
 END
-trains ./needs && ends 0 "$id" && is "$id" .attempt 4
-ok 'a script that needs them gets them back'
+while IFS=: read -r actions expected text; do
+    trains --env "STARTS=$actions" --set retry.max=2 ./starts && ends 0 "$id" && same "$(arguments)" "$expected"
+    ok "$text"
+done <<'END'
+trains fails trains fails finishes:0 0 2 0 2:a restart that fails before its training gets the arguments in a second start
+trains skips finishes:0 0 2:so does one that exits with 0
+trains skips rejects skips:0 0 2 0:that status stands if the script rejects them
+trains fails rejects finishes:0 0 2 0:a rejection in the second start does not end the job
+lacks finishes:0 2:the arguments follow an attempt without the adapter
+trains lacks trains finishes:0 0 2 0:an earlier attempt with the adapter does not change that
+trains declines finishes:0 0 2:they also follow a training that the adapter has declined
+faults finishes:0 0:a fault after the load keeps the command
+searches finishes:0 0:so does a trial
+changes finishes:0 2:the record of another framework does not count
+trains declines rejects trains finishes:0 0 2 0 0:a second start does not affect later restarts
+END
+
+program foreign <<'END'
+echo "attempt $WAFER_ATTEMPT has $# arguments"
+[ "$WAFER_ATTEMPT" = 1 ] || exec sleep 999
+begin && save 10 && home=. && save 20 && await never
+END
+trains --fallback gpu ./foreign && within 30 has_verified "$id" 20 && run 0 requeue "$id" && within 30 logged "$id" 'attempt 2 has' &&
+    run 0 fallback "$id" && within 30 logged "$id" 'attempt 3 has' && same "$(arguments)" '0 0 2' && run 0 cancel --now "$id"
+ok "after a move, the arguments bring a save that the adapter's record lacks"
+
+program loads <<'END'
+[ "$WAFER_ATTEMPT" != 1 ] || { begin && save 10 && await never; }
+for kind in $FACTS; do fact "$kind"; done
+echo 'Loading model from base/checkpoint-5.' && await "go-$WAFER_JOB_ID"
+begin 10 && fact returned
+END
+loads() { trains --env "FACTS=$1" ./loads && within 30 has_verified "$id" 10 && run 0 requeue "$id" && within 30 logged "$id" 'Loading model'; }
+loads attached && touch "go-$id" && ends 0 "$id"
+ok 'the patterns do not judge a restart whose adapter is loaded'
+for facts in '' 'attached declined'; do
+    loads "$facts" && within 30 is "$id" .state HELD && has_event "$id" 'it loaded another save' && run 0 cancel "$id"
+    ok "they judge one with the facts '$facts'"
+done
 
 program saver <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || { begin "$WAFER_RESUME_STEP" && fact returned && exec grep -c '"saved"' "$home/record"; }
@@ -285,8 +335,8 @@ evaluates() {
 }
 evaluates true && same "$(xargs <"out-$id/scores")" 2
 ok 'a restart that skips its finished training runs the rest of the script once'
-evaluates false && is "$id" .attempt 3
-ok 'one whose trainer rejects the resume arguments starts again'
+evaluates false && same "$(xargs <"out-$id/scores")" 2
+ok 'so does one whose trainer would reject the resume arguments'
 
 program outage <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || exec grep excused "$home/record"

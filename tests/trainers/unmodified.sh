@@ -16,7 +16,7 @@ survives 50 100
 { has_plain_weights && is "$id" '.progress | "\(.step)/\(.max_steps)"' 200/200; } || print_log
 ok "it ends with a plain run's weights"
 
-# This script rejects the resume arguments, and tee hides that. Its second training waits for a preemption at step 70.
+# This script would reject the resume arguments, and tee would hide that. It waits for a preemption at step 70.
 { cat <<'END' && sed -n '/^import torch/,$p' train.py; } >strict.py
 import argparse, os, time, transformers
 argparse.ArgumentParser().parse_args()

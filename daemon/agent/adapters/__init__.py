@@ -228,7 +228,10 @@ def add_hooks(framework: str) -> None:
     file, modules = ADAPTERS[framework]
 
     def adapt(module: "Any") -> None:
+        from . import facts
+
         __import__(__name__ + "." + file, fromlist=["adapt"]).adapt(module)
+        facts.report("attached")
 
     actions = dict.fromkeys(LARGE_MODULES, lambda module: None)  # type: dict[str, Callable[[Any], None]]
     actions.update(dict.fromkeys(["random", "numpy.random", "torch"], process.seed_module))

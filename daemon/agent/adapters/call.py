@@ -254,6 +254,8 @@ class Call:
             self.initial_nans = (
                 nans if len(nans) * 2 < sum(each.requires_grad for each in model.parameters()) else set()
             )
+        if self.is_trial or (self.rank and self.key):  # these have no `start` in their host's record
+            facts.report("adapted", keep=True, call=process.framework)
         if self.rank:
             return
         self.compare_schedule()

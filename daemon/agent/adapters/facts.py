@@ -18,6 +18,7 @@ seed-*  The adapter's own files.
 
 The supervisor reads these kinds, and ignores other kinds and keys. Every number is finite.
 
+attached  {}            A process has imported the library, and the adapter is in place.
 given     {}            A process has started with WAFER_RESUME_FROM in its arguments.
 unimported {is_inline}  From sitecustomize.py: a process died because it could not import a module, and a plain run
                         would begin without PYTHONPATH. `is_inline`: its code came from -c or standard input.
@@ -57,7 +58,7 @@ The adapter moves saves that are in a training's way to .waferd/run-DIGEST/PATH.
 sitecustomize.py sets these variables from the file `settings`, except WAFER_RESUME_FROM:
 
 WAFER_ADAPTER_RUN         A string that differs for each attempt.
-WAFER_RESUME_FROM         The supervisor's own choice of a save, which it also appends in resume_args.
+WAFER_RESUME_FROM         The supervisor's own choice of a save. The command may also have it, from resume_args.
 WAFER_ADAPTER_PINNED=1    A person or a rollback chose that save, so its call must use no newer one.
 WAFER_ADAPTER_ACCEPT=1    The user has released the job after a `hold`.
 WAFER_ADAPTER_IGNORE_NAN=1  The adapter does not check the weights.
@@ -68,7 +69,7 @@ WAFER_ADAPTER_INTERVAL_US  checkpoint.max_interval, or 0.
 In a script that uses the real Slurm, wafer-step sets WAFER_BATCH_NODE to the node of the job's only supervisor.
 
 Only rank 0 chooses a save and keeps the facts of a call, except `refused`. It tells the other ranks through
-torch's store. history.py describes the kept facts. The supervisor understands only `ended`.
+torch's store. history.py describes the kept facts. The supervisor reads `ended`, and the key "call".
 """
 
 from __future__ import annotations

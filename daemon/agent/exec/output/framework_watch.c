@@ -82,9 +82,15 @@ static void judge_step(struct framework_watch *watch, uint64_t step)
         watch->wrong_start = text_format("its optimizer is at step %" PRIu64, step);
 }
 
+static bool is_judge(const struct framework_watch *watch)
+{
+    return watch->rules && watch->expected.path && !watch->is_left_to_adapter &&
+           !watch->wrong_start;
+}
+
 static bool is_checking(const struct framework_watch *watch)
 {
-    return watch->rules && watch->expected.path && !watch->has_stepped && !watch->wrong_start;
+    return is_judge(watch) && !watch->has_stepped;
 }
 
 static void check_start(struct framework_watch *watch, const struct progress *progress,
@@ -106,8 +112,7 @@ static void check_start(struct framework_watch *watch, const struct progress *pr
 /* Without the adapter, every phase would train from the resume point. */
 static void check_later_phase(struct framework_watch *watch, const char *line)
 {
-    if (!watch->rules->loaded || !watch->rules->optimizer_step || watch->wrong_start ||
-        !watch->expected.path)
+    if (!watch->rules->loaded || !watch->rules->optimizer_step || !is_judge(watch))
         return;
     owned(free) char *path = last_group(&watch->loaded, line);
     if (path)

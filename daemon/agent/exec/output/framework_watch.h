@@ -22,6 +22,7 @@ struct framework_watch { /* zeroed: the job has no framework */
     const Wafer__Framework *rules;
     regex_t loaded, optimizer_step, *errors; /* those of `outages` follow */
     struct resume_point expected;            /* the caller sets it */
+    bool is_left_to_adapter;                 /* likewise; the start is not checked meanwhile */
     bool has_loaded, has_stepped, has_reloaded;
 
     const Wafer__Framework__Error *error; /* the last one printed, unless training went on */

@@ -12,7 +12,6 @@
 #include "exec/process/tasks.h"
 #include "io/system.h"
 #include "model/image/image.h"
-#include "model/trainer/framework.h"
 
 static int write_script(const char *path, const char *script, struct diag *diag)
 {
@@ -98,9 +97,7 @@ static int add_program(const struct command_request *request, struct strings *wo
     add_words(words, program->command, program->n_command);
     if (program->script)
         add_words(words, program->args, program->n_args);
-    bool omits_resume_args =
-        request->attempt->launch->start->omits_resume_args && framework_gave_resume_args(program);
-    if (request->facts->restored && !omits_resume_args)
+    if (request->facts->has_resume_args)
         add_words(words, program->resume_args, program->n_resume_args);
     return r;
 }

@@ -35,6 +35,30 @@ static bool may_start_over(const struct supervisor *self)
     return save->modified_ns / SECOND_NS - (int64_t)adapter->declined_s < HOLD_SECONDS;
 }
 
+/* A *second start* follows a restart that has ended before its training. */
+static bool is_second_start(const struct supervisor *self)
+{
+    return self->attempt->launch->start->omits_resume_args;
+}
+
+/* A script may reject the framework's resume arguments, so it gets them only if its adapter cannot
+ * do without. A second start has the other command: a script may refuse a used output directory
+ * unless it has those arguments. */
+static bool wants_resume_args(const struct supervisor *self)
+{
+    const char *pool = self->facts.restored_pool;
+    bool is_binding =
+        self->resumption.is_pinned || (pool && strcmp(pool, self->attempt->launch->pool) != 0);
+
+    if (!self->facts.restored)
+        return false;
+    if (!framework_gave_resume_args(self->attempt->spec->program))
+        return true;
+    bool is_needless =
+        adapter_resumes_alone(&self->trainer.adapter, self->facts.restored, is_binding);
+    return is_second_start(self) ? is_needless : !is_needless;
+}
+
 void trainer_on_start(struct supervisor *self)
 {
     const struct adapter_options options = { supervisor_ignores_nan(self),
@@ -47,6 +71,7 @@ void trainer_on_start(struct supervisor *self)
         trainer_watch_deleted(self);
     self->progress.awaits_adapter =
         self->trainer.adapter.directory && self->trainer.adapter.has_history;
+    self->facts.has_resume_args = wants_resume_args(self);
     self->trainer.may_start_over = may_start_over(self);
     if (self->trainer.may_start_over)
         self->framework.expected.path = NULL;
@@ -125,7 +150,11 @@ static void on_fact(void *userdata, const struct fact *fact)
     case FACT_BEGUN: self->blocked_us = boottime_us(); break;
     case FACT_DECLINED:
         progress->awaits_adapter = false;
-        if (!self->facts.restored)
+        if (self->trainer.training.has_loaded)
+            break;
+        if (self->facts.restored)
+            trainer_note_absence(self);
+        else
             adapter_note_decline(&self->trainer.adapter);
         break;
     case FACT_LOADED:
@@ -165,15 +194,23 @@ static void on_fact(void *userdata, const struct fact *fact)
     }
 }
 
+/* A script may load another save before its training, as Lightning's learning-rate finder does.
+ * The patterns still judge a script that imports the library but has its own loop. */
+static bool is_judged_by_adapter(const struct supervisor *self)
+{
+    const struct training *training = &self->trainer.training;
+
+    return training_is_adapted(training) ||
+           (training->is_attached && !training->has_declined && self->trainer.adapter.was_in_use);
+}
+
 void trainer_read(struct supervisor *self)
 {
     unsigned limit = self->stage > STAGE_RUN ? FINAL_READS : TURN_READS;
 
     for (unsigned i = 0; i < limit && adapter_read(&self->trainer.adapter, on_fact, self);)
         i++;
-    /* The adapter knows better, unless it has no record of the resume point's training. */
-    if (training_is_adapted(&self->trainer.training) && self->trainer.adapter.has_history)
-        self->framework.expected.path = NULL;
+    self->framework.is_left_to_adapter = is_judged_by_adapter(self);
 }
 
 static const struct save_report *report_of(const struct supervisor *self, const struct save *save)
@@ -197,16 +234,33 @@ bool trainer_knows_save(const struct supervisor *self, const struct save *save)
            boottime_us() - self->job_files.saves.watched.since_us > SAVE_FACT_US;
 }
 
+void trainer_note_absence(struct supervisor *self)
+{
+    if (self->trainer.adapter.directory && self->trainer.adapter.was_in_use)
+        adapter_note_decline(&self->trainer.adapter);
+}
+
+/* In a shared output directory, a save during the set-up is another job's. */
+static bool may_have_saved(const struct supervisor *self)
+{
+    return !self->job_files.is_shared ||
+           (self->progress.has_step && !self->trainer.training.is_attached);
+}
+
 void trainer_warn_if_absent(struct supervisor *self)
 {
     const struct training *training = &self->trainer.training;
 
+    if (!may_have_saved(self))
+        return;
     self->progress.awaits_adapter = false; /* the set-up is over */
-    if (self->trainer.adapter.directory && training->state == TRAINING_NOT_BEGUN &&
-        !training->has_declined && framework_of_trainer(self->attempt->spec->program))
-        job_log_warn(&self->job_log,
-                     "the program saves without the trainer adapter, so a restart relies on its "
-                     "resume option; a script that sets PYTHONPATH must keep the old value");
+    if (!self->trainer.adapter.directory || training->state != TRAINING_NOT_BEGUN ||
+        training->has_declined || !framework_of_trainer(self->attempt->spec->program))
+        return;
+    trainer_note_absence(self);
+    job_log_warn(&self->job_log,
+                 "the program saves without the trainer adapter, so a restart relies on its "
+                 "resume option; a script that sets PYTHONPATH must keep the old value");
 }
 
 void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save)
@@ -340,14 +394,43 @@ bool trainer_is_saving(const struct supervisor *self)
 
 /* ---- the end ---- */
 
+static bool has_worked(const struct supervisor *self)
+{
+    return self->progress.has_step || (self->backup.has_saved && may_have_saved(self)) ||
+           self->trainer.training.has_declined;
+}
+
+/* A wrapper may hide that the script has rejected its arguments. But a script may skip a finished
+ * training, and another host's program may have nothing to do. */
+static bool is_zero_suspect(const struct supervisor *self)
+{
+    if (self->attempt->first_rank > 0)
+        return false;
+    if (self->facts.has_resume_args && self->trainer.training.got_resume_args)
+        return true;
+    return !self->trainer.adapter.may_skip && !is_second_start(self);
+}
+
+/* Whether the restart may have ended because it had the framework's resume arguments, or because it
+ * lacked them. */
+static bool is_before_training(const struct supervisor *self, const struct program_exit *exit)
+{
+    const struct attempt *attempt = self->attempt;
+
+    if (self->trainer.training.state != TRAINING_NOT_BEGUN || !self->facts.restored ||
+        !attempt->launch->start->has_omits_resume_args ||
+        !framework_gave_resume_args(attempt->spec->program))
+        return false;
+    if (self->trainer.may_start_over)
+        return exit->error.cause == WAFER__CAUSE__CONFIG;
+    return self->trainer.adapter.has_history && !has_worked(self) &&
+           (exit->failure || is_zero_suspect(self));
+}
+
 void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
 {
     const struct training *training = &self->trainer.training;
     const struct attempt *attempt = self->attempt;
-    bool has_worked = self->progress.has_step || self->backup.has_saved || training->has_declined;
-    /* A script may skip a finished training, and another host's program may have nothing to do. */
-    bool has_skipped = self->trainer.adapter.had_ended && !training->got_resume_args;
-    bool is_suspect = exit->failure || (attempt->first_rank == 0 && !has_skipped);
 
     bool has_other_cause = exit->shortage || exit->error.cause == WAFER__CAUSE__NO_HEALTHY_SYSTEM;
     if (has_other_cause && training->state != TRAINING_NOT_BEGUN)
@@ -362,15 +445,14 @@ void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
                      "SIGTERM ended the training before its last step, and the script exited "
                      "with code 0");
     }
-    bool may_lack_option = self->trainer.may_start_over
-                               ? exit->error.cause == WAFER__CAUSE__CONFIG
-                               : !has_worked && is_suspect && self->trainer.adapter.has_history;
-    exit->is_before_training = training->state == TRAINING_NOT_BEGUN && may_lack_option &&
-                               self->facts.restored &&
-                               attempt->launch->start->has_omits_resume_args &&
-                               framework_gave_resume_args(attempt->spec->program);
-    exit->had_resume_args = !attempt->launch->start->omits_resume_args;
-    if (training->state == TRAINING_NOT_BEGUN && !has_worked && !self->trainer.adapter.has_history)
+    exit->is_before_training = is_before_training(self, exit);
+    exit->had_resume_args = self->facts.has_resume_args;
+    /* If the script rejects the arguments in the second start, its next status 0 stands. */
+    if (exit->is_before_training && !exit->failure && !exit->had_resume_args &&
+        supervisor_cause(self) == WAFER__CAUSE__NO_CAUSE)
+        adapter_note_skip(&self->trainer.adapter);
+    if (training->state == TRAINING_NOT_BEGUN && !has_worked(self) &&
+        !self->trainer.adapter.has_history)
         exit->failed_import = training->failed_import;
     exit->failed_training = training_failure(training);
     exit->finished_count = training_finished_count(training) + self->trainer.adapter.ended_count;

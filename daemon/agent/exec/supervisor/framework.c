@@ -43,6 +43,8 @@ void framework_judge_start(struct supervisor *self)
     owned(free) char *hold = self->trainer.hold && self->ending.is_drill
                                  ? text_format("drill failed: %s", self->trainer.hold)
                                  : text_copy(self->trainer.hold);
+    if (!hold)
+        trainer_note_absence(self);
     self->ending.wrong_start = hold ? supervisor_keep(hold) : describe_wrong_start(self);
     supervisor_kill_after_check(self);
 }

@@ -62,6 +62,20 @@ static void save_record(const struct adapter *adapter)
                   adapter->record.length, &(struct replace_options){ .no_sync = true });
 }
 
+static void add_to_record(struct adapter *adapter, const char *line)
+{
+    buffer_append_text(&adapter->record, line);
+    trim_record(&adapter->record);
+    save_record(adapter);
+}
+
+/* A call's key begins with the name of its adapter. A fallback may have another one. */
+static bool is_call_of(const struct fact *fact, const char *name)
+{
+    return fact->call && name && strcspn(fact->call, " ") == strlen(name) &&
+           strncmp(fact->call, name, strlen(name)) == 0;
+}
+
 /* The record of a resumed job begins with the facts of its predecessor. */
 static void read_history(struct adapter *adapter, uint64_t own_job)
 {
@@ -79,20 +93,24 @@ static void read_history(struct adapter *adapter, uint64_t own_job)
             adapter->has_history = true;
         if (fact.kind == FACT_SEEDS)
             job = fact.job;
-        adapter->had_ended = fact.kind == FACT_ENDED;
-        adapter->ended_count += adapter->had_ended && job == own_job;
+        if (fact.call || fact.kind == FACT_DECLINED)
+            adapter->was_in_use = is_call_of(&fact, adapter->name);
+        adapter->may_skip = fact.kind == FACT_ENDED || fact.kind == FACT_SKIPPED;
+        adapter->ended_count += fact.kind == FACT_ENDED && job == own_job;
         line += length;
         left -= length;
     }
 }
 
-/* This host's copy may be newer than the last backup. A power failure may have emptied it. */
+/* The first host's copy may be newer than the last backup. A power failure may have emptied it.
+ * Another host's copy has only the facts of that host, so it serves only without a backup. */
 static void load_record(struct adapter *adapter, const struct job_files *job_files)
 {
     const ProtobufCBinaryData *stored = &job_files->settled.header->adapter_record;
     struct buffer *record = &adapter->record;
 
-    if (job_files_are_current(job_files, PRIVATE_PREFIX))
+    if (job_files->attempt->first_rank > 0 ? !stored->len
+                                           : job_files_are_current(job_files, PRIVATE_PREFIX))
         files_read_path(AT_FDCWD, adapter->record_path, RECORD_BYTES, record);
     if (!record->length || buffer_data(record)[record->length - 1] != '\n') {
         buffer_clear(record);
@@ -101,26 +119,62 @@ static void load_record(struct adapter *adapter, const struct job_files *job_fil
     read_history(adapter, job_files->attempt->launch->start->job);
 }
 
+struct survey { /* what the record says about one save */
+    bool is_listed, has_sibling, has_resume_points;
+    bool has_calls; /* other than trials, which load no save */
+};
+
+/* `path` is relative to the job's tree, or absolute. It may then be that of a copy. */
+static bool is_listed_as(const char *path, const char *listed)
+{
+    owned(free) char *whole = text_format("%s/", path), *part = text_format("/%s/", listed);
+
+    return *path == '/' ? strstr(whole, part) != NULL : path_is_within(path, listed);
+}
+
+/* `name` selects the calls of one adapter. NULL: all count. */
+static struct survey survey_record(const struct buffer *record, const char *name, const char *path)
+{
+    owned(free) char *text =
+        text_copy_length((const char *)buffer_data(record) ?: "", record->length);
+    struct survey survey = {};
+
+    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
+        owned(fact_done) struct fact fact = { .text = NULL };
+        if (!fact_parse(line, strlen(line), &fact) || (name && !is_call_of(&fact, name)))
+            continue;
+        survey.has_calls |= fact.call && strchr(fact.call, ' ');
+        if (!fact.path || (fact.kind != FACT_SAVED && fact.kind != FACT_WEIGHTS))
+            continue;
+        survey.is_listed |= is_listed_as(path, fact.path);
+        survey.has_resume_points |= fact.kind == FACT_SAVED;
+        survey.has_sibling |= paths_are_siblings(path, fact.path);
+    }
+    return survey;
+}
+
 bool adapter_has_own_save(const struct job_files *job_files, const char *path)
 {
     owned(free) char *record_path = text_format("%s/" SCRATCH_RECORD, job_files->tree.scratch);
-    struct adapter adapter = { .record_path = record_path };
-    bool has_saves = false, has_sibling = false;
+    struct adapter adapter = { .name = framework_adapter(job_files->attempt->spec->program),
+                               .record_path = record_path };
 
     load_record(&adapter, job_files);
-    owned(free) char *text = buffer_text(&adapter.record);
+    struct survey survey = survey_record(&adapter.record, NULL, path);
     buffer_done(&adapter.record);
-    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
-        owned(fact_done) struct fact fact = { .text = NULL };
-        if (!fact_parse(line, strlen(line), &fact) || !fact.path ||
-            (fact.kind != FACT_SAVED && fact.kind != FACT_WEIGHTS))
-            continue;
-        if (path_is_within(path, fact.path))
-            return true;
-        has_saves |= fact.kind == FACT_SAVED;
-        has_sibling |= paths_are_siblings(path, fact.path);
-    }
-    return has_saves && !has_sibling;
+    /* A training that follows the trials would take another job's save in its directory. */
+    if (adapter.was_in_use && !survey.has_calls && !job_files->is_shared)
+        return true;
+    return survey.is_listed || (survey.has_resume_points && !survey.has_sibling);
+}
+
+/* The script itself loads a save of a converter or of another trainer. */
+bool adapter_resumes_alone(const struct adapter *adapter, const char *path, bool is_binding)
+{
+    if (!adapter->directory || !adapter->was_in_use)
+        return false;
+    struct survey survey = survey_record(&adapter->record, adapter->name, path);
+    return !survey.has_calls || survey.is_listed || (survey.has_resume_points && !is_binding);
 }
 
 void adapter_store_record(const struct adapter *adapter, Wafer__IndexHeader *header)
@@ -152,9 +206,9 @@ static int write_settings(const struct adapter *adapter, const struct resumption
         "WAFER_ADAPTER_PINNED=%d\nWAFER_ADAPTER_ACCEPT=%d\nWAFER_ADAPTER_IGNORE_NAN=%d\n"
         "WAFER_ADAPTER_KEEP_SCHEDULE=%d\nWAFER_ADAPTER_GPUS=%d\n"
         "WAFER_ADAPTER_INTERVAL_US=%" PRId64 "\n",
-        framework_adapter(attempt->spec->program), start->job, start->fence->term,
-        start->fence->epoch, resumption->is_pinned, start->accepts_start, options.ignores_nan,
-        options.keeps_schedule, start->falls_back_to_gpus, interval_us);
+        adapter->name, start->job, start->fence->term, start->fence->epoch, resumption->is_pinned,
+        start->accepts_start, options.ignores_nan, options.keeps_schedule,
+        start->falls_back_to_gpus, interval_us);
 
     return write_file(adapter->directory, "settings", text, strlen(text));
 }
@@ -183,7 +237,8 @@ int adapter_start(struct adapter *adapter, const struct resumption *resumption,
 {
     const struct attempt *attempt = resumption->job_files->attempt;
 
-    if (!framework_adapter(attempt->spec->program))
+    adapter->name = framework_adapter(attempt->spec->program);
+    if (!adapter->name)
         return 0;
     owned(free) char *hook = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
     adapter->directory = text_format("%s/" ADAPTER_DIRECTORY, hook);
@@ -234,20 +289,23 @@ bool adapter_read(struct adapter *adapter, void (*on_fact)(void *userdata, const
 
 void adapter_excuse_save(struct adapter *adapter)
 {
-    if (!adapter->directory || !adapter->record.length)
-        return;
-    buffer_append_text(&adapter->record, "{\"fact\": \"excused\", \"keep\": true}\n");
-    trim_record(&adapter->record);
-    save_record(adapter);
+    if (adapter->directory && adapter->record.length)
+        add_to_record(adapter, "{\"fact\": \"excused\", \"keep\": true}\n");
 }
 
 void adapter_note_decline(struct adapter *adapter)
 {
-    if (adapter->record.length)
+    if (adapter->has_noted_decline)
         return;
-    buffer_format(&adapter->record, "{\"fact\": \"declined\", \"time\": %" PRId64 "}\n",
-                  (int64_t)time(NULL));
-    save_record(adapter);
+    owned(free) char *line =
+        text_format("{\"fact\": \"declined\", \"time\": %" PRId64 "}\n", (int64_t)time(NULL));
+    adapter->has_noted_decline = true;
+    add_to_record(adapter, line);
+}
+
+void adapter_note_skip(struct adapter *adapter)
+{
+    add_to_record(adapter, "{\"fact\": \"skipped\"}\n");
 }
 
 unsigned adapter_terminated_count(const struct adapter *adapter)

@@ -12,14 +12,17 @@
 
 struct adapter {     /* zeroed: the job has none */
     char *directory; /* WAFER_ADAPTER_DIR */
+    const char *name;
     char *record_path;
     int facts;
     struct buffer unread; /* an incomplete line */
     struct buffer record;
     bool has_history;     /* an adapter has run in an earlier attempt */
-    bool had_ended;       /* and its last trainer has exited after a training */
-    unsigned ended_count; /* the trainers that did so in earlier attempts of this job */
-    uint64_t declined_s;  /* the time of an earlier attempt's adapter_note_decline(), or 0 */
+    bool was_in_use;      /* this adapter, and no other, ran the last training of those attempts */
+    bool may_skip;        /* the record ends with `ended` or `skipped` */
+    unsigned ended_count; /* the trainers that exited after a training, in this job */
+    bool has_noted_decline;
+    uint64_t declined_s; /* the time of an earlier attempt's adapter_note_decline(), or 0 */
 };
 
 struct adapter_options {
@@ -34,16 +37,21 @@ int adapter_start(struct adapter *adapter, const struct resumption *resumption,
  * nothing to read. */
 bool adapter_read(struct adapter *adapter, void (*on_fact)(void *userdata, const struct fact *fact),
                   void *userdata);
-/* Whether the trainer will load one of the job's own saves if a restart gives it `path`. An adapter
+/* Whether the trainer will load only the job's own saves if a restart gives it `path`. An adapter
  * prefers the saves in its record. It takes another only from their directory, or if it has none.
  */
 bool adapter_has_own_save(const struct job_files *job_files, const char *path);
+/* Whether the adapter continues from the save at `path` without the framework's resume arguments.
+ * `is_binding`: it must not prefer another save, as after a rollback or a move. */
+bool adapter_resumes_alone(const struct adapter *adapter, const char *path, bool is_binding);
 /* Copy the record to the header of a checkpoint. */
 void adapter_store_record(const struct adapter *adapter, Wafer__IndexHeader *header);
 /* Note in the record that the save is not at fault for the failure of this attempt. */
 void adapter_excuse_save(struct adapter *adapter);
-/* Note in an empty record that a training from zero begins now, without the adapter. */
+/* Note in the record that a training begins now without the adapter. */
 void adapter_note_decline(struct adapter *adapter);
+/* Note in the record that a restart has exited with 0 before its training. */
+void adapter_note_skip(struct adapter *adapter);
 /* How many of this host's trainer processes have got a SIGTERM that their script may have sent. */
 unsigned adapter_terminated_count(const struct adapter *adapter);
 /* Tell the trainer that a time limit stops it in `left_us`. */

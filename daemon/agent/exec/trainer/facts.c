@@ -21,6 +21,7 @@ static const char *const names[] = {
     [FACT_HOLD] = "hold",         [FACT_SAVING] = "saving",     [FACT_SYNCING] = "syncing",
     [FACT_SYNCED] = "synced",     [FACT_DELETED] = "deleted",   [FACT_GIVEN] = "given",
     [FACT_ENDED] = "ended",       [FACT_SEEDS] = "seeds",       [FACT_UNIMPORTED] = "unimported",
+    [FACT_ATTACHED] = "attached", [FACT_SKIPPED] = "skipped",
 };
 
 static char *text_of(const json_t *object, const char *key)
@@ -64,6 +65,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .detail = text_of(object, "detail"),
         .error = text_of(object, "error"),
         .path = text_of(object, "path"),
+        .call = text_of(object, "call"),
     };
     for (unsigned kind = FACT_BEGUN; name && kind < ELEMENTS(names); kind++)
         if (strcmp(name, names[kind]) == 0)
@@ -78,6 +80,7 @@ void fact_donep(struct fact *fact)
     free(fact->detail);
     free(fact->error);
     free(fact->path);
+    free(fact->call);
 }
 
 /* The name enters the journal, which must not have an exception's message. */
@@ -179,6 +182,7 @@ void training_note(struct training *training, const struct fact *fact)
     case FACT_SYNCING: training->syncing_count++; break;
     case FACT_SYNCED: training->syncing_count -= training->syncing_count > 0; break;
     case FACT_SETTLED: training->settled_count++; break;
+    case FACT_ATTACHED: training->is_attached = true; break;
     case FACT_GIVEN: training->got_resume_args = true; break;
     case FACT_UNIMPORTED: note_failed_import(training, fact); break;
     case FACT_DECLINED: training->has_declined = true; break;

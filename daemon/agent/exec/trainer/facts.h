@@ -34,6 +34,8 @@ enum fact_kind {
     FACT_ENDED,
     FACT_SEEDS,
     FACT_UNIMPORTED,
+    FACT_ATTACHED,
+    FACT_SKIPPED,
 };
 
 struct fact {
@@ -44,7 +46,7 @@ struct fact {
     uint64_t time_s;       /* since 1970; likewise */
     double loss;           /* NaN: none */
     bool has_total, saves_on_request, is_inline, is_local, is_distributed;
-    char *text, *detail, *error, *path; /* each may be NULL */
+    char *text, *detail, *error, *path, *call; /* each may be NULL */
 };
 
 /* Returns false if the line is no fact. The caller frees `ret` in both cases. */
@@ -75,6 +77,7 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
     unsigned syncing_count;       /* writes and syncs of saves that are in progress */
     char error[ERROR_NAME_BYTES]; /* the name of the last exception */
     bool is_distributed_error;    /* a process died of an error of torch.distributed */
+    bool is_attached;             /* the adapter is loaded in some process, which need not train */
     bool has_loaded, has_declined;
     bool got_resume_args; /* some Python process, which need not train */
     bool saves_on_request, is_saving;
