@@ -327,8 +327,8 @@ static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
         render_setbacks(text, message->start);
         if (message->start->weights_only)
             buffer_append_text(text, " weights_only");
-        if (message->start->omits_resume_args)
-            buffer_append_text(text, " omits_resume_args");
+        if (message->start->is_second_start)
+            buffer_append_text(text, " is_second_start");
         for (size_t i = 0; i < message->start->n_accepted_directories; i++)
             number(text, "accepts_directory_of", message->start->accepted_directories[i]);
         for (size_t i = 0; i < message->start->n_skip; i++)

@@ -83,9 +83,7 @@ static const char *hidden_failure(const struct program_exit *exit)
     if (verdict_overrides_status(exit))
         return exit->exception ? "the trainer failed, although the program exited with code 0"
                                : "the trainer was killed, although the program exited with code 0";
-    if (exit->is_before_training && exit->had_resume_args)
-        return NO_TRAINING;
-    return NULL;
+    return exit->is_before_training ? NO_TRAINING : NULL;
 }
 
 static struct verdict judge_exit(const struct program_exit *exit)

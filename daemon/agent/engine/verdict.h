@@ -38,7 +38,7 @@ struct program_exit {
     /* What the trainer's adapter has reported. */
     const char *exception;   /* that ended the last training process, or NULL */
     bool was_in_call;        /* that process never left its training call */
-    bool is_before_training; /* a restart that could omit its resume arguments began no call */
+    bool is_before_training; /* a restart began no call, perhaps because of its command */
     bool had_resume_args;
     const char *failed_training; /* what ended some training: an exception or "a signal"; or NULL */
     unsigned finished_count;     /* the job's processes that have finished their trainings */

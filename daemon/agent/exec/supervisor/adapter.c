@@ -38,7 +38,7 @@ static bool may_start_over(const struct supervisor *self)
 /* A *second start* follows a restart that has ended before its training. */
 static bool is_second_start(const struct supervisor *self)
 {
-    return self->attempt->launch->start->omits_resume_args;
+    return self->attempt->launch->start->is_second_start;
 }
 
 /* A script may reject the framework's resume arguments, so it gets them only if its adapter cannot
@@ -418,7 +418,7 @@ static bool is_before_training(const struct supervisor *self, const struct progr
     const struct attempt *attempt = self->attempt;
 
     if (self->trainer.training.state != TRAINING_NOT_BEGUN || !self->facts.restored ||
-        !attempt->launch->start->has_omits_resume_args ||
+        !attempt->launch->start->has_is_second_start ||
         !framework_gave_resume_args(attempt->spec->program))
         return false;
     if (self->trainer.may_start_over)

@@ -289,7 +289,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, previous_step, used->previous_step);
     retries_choose_save(core, job, &start);
     if (job->spec->message->program && job->spec->message->program->framework_rules)
-        SET(&start, omits_resume_args, used->omits_resume_args);
+        SET(&start, is_second_start, used->is_second_start);
     start.has_accepts_start = start.accepts_start = used->accepts_start;
     move_describe_start(core, job, &start);
     setback_describe_start(core, job, &start);

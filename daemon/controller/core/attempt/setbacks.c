@@ -194,7 +194,7 @@ enum setback setback_of(const struct core *core, const struct job *job, const st
         return SETBACK_ADDED_VARIABLE;
     if (reported_by(exit) == REPORTED(TRAINING_RAISED))
         return SETBACK_FAILED_TRIAL;
-    if (exit->before_training && !job_used(&job->state)->omits_resume_args)
+    if (exit->before_training && !job_used(&job->state)->is_second_start)
         return SETBACK_BEFORE_TRAINING;
     return SETBACK_NONE;
 }
@@ -238,9 +238,12 @@ void setback_close_attempt(const struct core *core, const struct job *job,
         SET(used, past_setbacks, used->past_setbacks | reported_by(exit));
     if (exit && exit->filled_run_dir)
         SET(used, runs_on_node, true);
-    /* A script may reject the arguments or need them, so failed starts alternate. */
-    if (exit && exit->before_training && ending->cause == WAFER__CAUSE__PROGRAM)
-        SET(used, omits_resume_args, !job_used(&job->state)->omits_resume_args);
+    /* A script may reject the resume arguments or need them, so failed starts alternate. */
+    if (exit && exit->before_training && ending->cause == WAFER__CAUSE__PROGRAM &&
+        !used->is_second_start)
+        SET(used, is_second_start, true);
+    else
+        UNSET(used, is_second_start);
     if (!job->state.has_started_us)
         return;
     UNSET(used, error_code);

@@ -29,7 +29,6 @@ void move_begin(const struct job *job, bool may_go_back, Wafer__UsedState *used)
     SET(used, left_setbacks, used->past_setbacks);
     SET(used, left_starts,
         job->state.attempt - (uint32_t)min_u64(job->state.attempt, used->failed_starts));
-    SET(used, left_omits_resume_args, used->omits_resume_args);
 }
 
 /* For example, an import that failed in the other pool must not turn the adapter off. */
@@ -38,7 +37,6 @@ void move_forget(uint32_t attempts, Wafer__UsedState *used)
     if (used->left_pool && used->has_left_setbacks) {
         SET(used, past_setbacks, used->left_setbacks);
         SET(used, failed_starts, attempts - used->left_starts);
-        SET(used, omits_resume_args, used->left_omits_resume_args);
     }
     used->left_pool = NULL;
     UNSET(used, home_healthy_us);
