@@ -63,7 +63,7 @@ done
 program too_old <<'END'
 report '"declined"'
 case $* in *rejects*--resume*) echo 'error: unrecognized arguments: --resume_from_checkpoint' >&2 && exit 2 ;; esac
-[ "$WAFER_ATTEMPT" = 1 ] || exec echo 'Continuing training from global step 0'
+[ "$WAFER_ATTEMPT" = 1 ] || { echo weights >out/model.safetensors && exec echo 'Continuing training from global step 0'; }
 mkdir draft
 echo '{}' | tee draft/trainer_state.json draft/rng_state.pth draft/optimizer.pt >draft/model.safetensors
 touch -d "$1" draft/*
