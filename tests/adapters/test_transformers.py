@@ -429,7 +429,8 @@ class Transformers(Case):
 
     def test_another_host_keeps_the_fact_that_the_adapter_has_run(self):
         attempt = self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")
-        self.assertEqual(attempt.facts("adapted", host=1), [{"fact": "adapted", "keep": True, "call": "transformers"}])
+        [fact] = attempt.facts("adapted", host=1)
+        self.assertEqual(fact, {"fact": "adapted", "keep": True, "call": "transformers", "has_option": False})
 
     def test_a_save_for_other_ranks_stays_and_names_their_number(self):
         self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")

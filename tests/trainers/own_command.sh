@@ -103,6 +103,28 @@ if os.path.exists("guarded/checkpoint-10") and "--resume_from_checkpoint" not in
 import trainer
 trainer.build("guarded").train(resume_from_checkpoint=sys.argv[2] if sys.argv[1:] else None)
 END
+cat >counts.py <<'END'
+import argparse, pathlib, gates, trainer, transformers
+parser = argparse.ArgumentParser()
+parser.add_argument("--resume_from_checkpoint")
+parser.add_argument("--learning_rate", type=float, default=0.01)
+args = parser.parse_args()
+save = args.resume_from_checkpoint
+
+class Counter(transformers.TrainerCallback):
+    count = int(pathlib.Path(save, "count").read_text()) if save else 0
+    def on_step_end(self, args, state, control, **_):
+        self.count += 1
+        if state.global_step % 10 == 0:
+            pathlib.Path(f"counts/checkpoint-{state.global_step}").mkdir(parents=True, exist_ok=True)
+            pathlib.Path(f"counts/checkpoint-{state.global_step}/count").write_text(str(self.count))
+
+counter, training = Counter(), trainer.build("counts")
+training.args.learning_rate = args.learning_rate
+training.add_callback(counter)
+training.train(resume_from_checkpoint=save)
+print("counted", counter.count, "steps")
+END
 cat >plain.py <<'END'
 import os, runpy
 for script in "search.py", "strict.py", "guarded.py", "fit.py":
@@ -141,7 +163,7 @@ ok 'the trials of a search start again'
     is_clean
 ok 'a script without the resume option starts once after a crash'
 
-resume() { resumed=$(wafer -q resume "$id" 2>"$folder/err") && id=$resumed; }
+resume() { resumed=$(wafer -q resume "$id" "$@" 2>"$folder/err") && id=$resumed; }
 { rm -r strict && trains transformers strict "$python" strict.py && is_at_gate 20 && run 0 cancel --now "$id" && within 60 resume &&
     ends_as_plain 1 strict1 && has_event "$id" 'from step 20'; } || print_log &&
     is_clean
@@ -155,6 +177,14 @@ ok 'and a job that moves to another disk'
 
 { trains transformers guarded --set retry.max=1 "$python" guarded.py && crashes 20 && ends_as_plain 3 guarded1 && has_event "$id" 'from step 20'; } || print_log
 ok 'a script that refuses a used directory gets the option in a second start, which does not count as a retry'
+
+{ trains transformers counts "$python" counts.py && crashes 20 && ends_as_plain 2 && logged "$id" 'counted 40 steps'; } || print_log
+ok 'a script that declares the option gets it, and loads its own state'
+
+{ rm -r counts && trains transformers counts "$python" counts.py && is_at_gate 20 && run 0 cancel --now "$id" &&
+    within 60 resume -- --learning_rate 0.02 && ends_as_plain 1 && logged "$id" 'counted 40 steps'; } || print_log &&
+    is_clean
+ok 'it also continues with another learning rate'
 
 # The second job sees the first one's saves before its own training begins.
 rm -r lightning_logs &&

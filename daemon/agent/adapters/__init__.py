@@ -19,6 +19,7 @@ ADAPTERS = {
     "modelzoo": ("modelzoo_trainer", ["cerebras.modelzoo.trainer.trainer", "cerebras.modelzoo.trainer.utils"]),
     "pytorch": ("pytorch_trainer", ["waferd"]),
 }
+RESUME_OPTIONS = {"transformers": "--resume_from_checkpoint", "lightning": "--ckpt_path"}  # as in the framework files
 # Each creates some hundred thousand objects, and almost no garbage.
 LARGE_MODULES = "torch", "transformers", "transformers.modeling_utils", "transformers.trainer"
 FROZEN_BY_PYTHON = 2000  # at most; 3.12 freezes its immortal objects
@@ -50,6 +51,7 @@ class Process:
         self.parent_environment = read_words("/proc/%d/environ" % os.getppid())
         self.seed = ""
         self.claim = ""  # the file that reserves a repeated seed
+        self.has_resume_option = False  # the script has declared its framework's
 
     def assignments(self) -> "list[str]":
         """The variables that the job's shell set for this process, such as FOLD in `FOLD=$i python train.py`."""
@@ -126,6 +128,18 @@ class Process:
         """`train.py --prepare` must leave the seed to the `train.py` that follows it."""
         if self.is_before_training() and os.path.exists(self.claim):
             os.unlink(self.claim)
+
+    def watch_options(self, argparse: "Any") -> None:
+        """A script that has the resume option may use it for more than its trainer, such as for its own state."""
+        initialize, option = argparse.Action.__init__, RESUME_OPTIONS.get(self.framework)
+
+        def adapted_initialize(action: "Any", *words: "Any", **options: "Any") -> None:
+            initialize(action, *words, **options)
+            self.has_resume_option |= option in (action.option_strings or ())
+
+        if option:
+            adapted_initialize.__wrapped__ = initialize  # type: ignore[attr-defined]
+            argparse.Action.__init__ = adapted_initialize
 
     def seed_module(self, module: "Any") -> None:
         if os.getpid() != self.pid:  # forked children that import a library get different states in a plain run
@@ -235,7 +249,7 @@ def add_hooks(framework: str) -> None:
 
     actions = dict.fromkeys(LARGE_MODULES, lambda module: None)  # type: dict[str, Callable[[Any], None]]
     actions.update(dict.fromkeys(["random", "numpy.random", "torch"], process.seed_module))
-    actions.update(dict.fromkeys(modules, adapt))
+    actions.update(dict.fromkeys(modules, adapt), argparse=process.watch_options)
     imported = [name for name in actions if name in sys.modules]  # by a .pth file
     sys.meta_path.insert(0, Finder(actions))
     for name in imported:

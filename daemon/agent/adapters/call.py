@@ -254,8 +254,9 @@ class Call:
             self.initial_nans = (
                 nans if len(nans) * 2 < sum(each.requires_grad for each in model.parameters()) else set()
             )
-        if self.is_trial or (self.rank and self.key):  # these have no `start` in their host's record
-            facts.report("adapted", keep=True, call=process.framework)
+        has_no_start = self.is_trial or (self.rank and self.key)  # in its host's record
+        if has_no_start or process.has_resume_option:
+            facts.report("adapted", keep=True, call=process.framework, has_option=process.has_resume_option)
         if self.rank:
             return
         self.compare_schedule()

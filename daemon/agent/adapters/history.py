@@ -78,7 +78,8 @@ class History:
     ended    {seed}     That process exited after its training.
     clash    {seed, run}  In that attempt, its successor died of FileExistsError before its training.
     excused  {}         From the supervisor: an outage or a shortage has ended the attempt, so its save is not at fault.
-    adapted  {call}     For the supervisor: a trial or another rank has begun to train. "call" is the adapter's name.
+    adapted  {call, has_option}  For the supervisor: a trial, another rank, or a script with the resume option has
+             begun to train. "call" is the adapter's name.
     declined {time}     From the supervisor, and only for it: a training began then without the adapter.
     skipped  {}         Likewise: a restart has exited with 0 before its training.
     summary  {past}     A copy of the call's Past, for when the record has lost its older lines.

@@ -121,7 +121,8 @@ static void load_record(struct adapter *adapter, const struct job_files *job_fil
 
 struct survey { /* what the record says about one save */
     bool is_listed, has_sibling, has_resume_points;
-    bool has_calls; /* other than trials, which load no save */
+    bool has_calls;  /* other than trials, which load no save */
+    bool has_option; /* the script has declared the framework's resume option */
 };
 
 /* `path` is relative to the job's tree, or absolute. It may then be that of a copy. */
@@ -143,6 +144,7 @@ static struct survey survey_record(const struct buffer *record, const char *name
         owned(fact_done) struct fact fact = { .text = NULL };
         if (!fact_parse(line, strlen(line), &fact) || (name && !is_call_of(&fact, name)))
             continue;
+        survey.has_option |= fact.has_option;
         survey.has_calls |= fact.call && strchr(fact.call, ' ');
         if (!fact.path || (fact.kind != FACT_SAVED && fact.kind != FACT_WEIGHTS))
             continue;
@@ -168,12 +170,15 @@ bool adapter_has_own_save(const struct job_files *job_files, const char *path)
     return survey.is_listed || (survey.has_resume_points && !survey.has_sibling);
 }
 
-/* The script itself loads a save of a converter or of another trainer. */
+/* The script itself loads a save of a converter or of another trainer. One that has the option may
+ * also load its own state from any save. */
 bool adapter_resumes_alone(const struct adapter *adapter, const char *path, bool is_binding)
 {
     if (!adapter->directory || !adapter->was_in_use)
         return false;
     struct survey survey = survey_record(&adapter->record, adapter->name, path);
+    if (survey.has_option)
+        return false;
     return !survey.has_calls || survey.is_listed || (survey.has_resume_points && !is_binding);
 }
 

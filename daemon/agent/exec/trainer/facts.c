@@ -61,6 +61,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .is_inline = json_is_true(json_object_get(object, "is_inline")),
         .is_local = json_is_true(json_object_get(object, "is_local")),
         .is_distributed = json_is_true(json_object_get(object, "is_distributed")),
+        .has_option = json_is_true(json_object_get(object, "has_option")),
         .text = text_of(object, "text"),
         .detail = text_of(object, "detail"),
         .error = text_of(object, "error"),
