@@ -176,7 +176,7 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
 {
     Wafer__Program *program = spec->program;
     Wafer__CheckpointSpec *checkpoint = spec->checkpoint;
-    const Wafer__Framework *rules = program->framework_rules;
+    Wafer__Framework *rules = program->framework_rules;
     bool has_saves = checkpoint->n_saves > 0;
     bool has_resume_args = program->n_resume_args || command_has(command, FLAG_RESUME_ARGS);
     /* The job that `wafer rerun --framework` repeats may have this mode only for its --systems. */
@@ -197,7 +197,9 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
         buffer_format(filled, " --launch %s",
                       enum_name(&wafer__program__launch__descriptor, rules->launch));
     }
-    for (size_t i = 0; !has_resume_args && i < rules->n_resume_args; i++) {
+    while (has_resume_args && rules->n_resume_args) /* equal ones must still count as the user's */
+        free(rules->resume_args[--rules->n_resume_args]);
+    for (size_t i = 0; i < rules->n_resume_args; i++) {
         MESSAGE_APPEND(program, resume_args, text_copy(rules->resume_args[i]));
         buffer_format(filled, " %s%s%s", i ? "" : "--resume-args '", rules->resume_args[i],
                       i + 1 < rules->n_resume_args ? "" : "'");

@@ -68,6 +68,8 @@ trains ./rejects 2 && ends 0 "$id" && same "$(arguments)" '0 0 0' && has_no_warn
 ok 'a job with an adapter restarts with its own command'
 trains --set 'retry.max=1' --resume-args '--mine' ./rejects 2 && ends 1 "$id" && same "$(arguments)" '0 1 1'
 ok "the user's own resume arguments stay"
+trains --set 'retry.max=1' --resume-args '--resume_from_checkpoint ${WAFER_RESUME_FROM}' ./rejects 2 && ends 1 "$id" && same "$(arguments)" '0 2 2'
+ok "so they do if they equal the framework's"
 
 # Each word of $STARTS says what one attempt does.
 program starts <<'END'

@@ -173,12 +173,7 @@ void training_note(struct training *training, const struct fact *fact)
         training->saves_on_request = fact->saves_on_request;
         training->good_step = fact->step;
         break;
-    /* DistributedDataParallel reports an unused parameter only in the second step. */
-    case FACT_STEP: training->has_trained |= fact->step > training->good_step + 1; break;
-    case FACT_SAVED:
-        training->has_trained = true;
-        training->good_step = fact->step;
-        break;
+    case FACT_SAVED: training->good_step = fact->step; break;
     case FACT_SAVING: training->is_saving = true; break;
     case FACT_SYNCING: training->syncing_count++; break;
     case FACT_SYNCED: training->syncing_count -= training->syncing_count > 0; break;

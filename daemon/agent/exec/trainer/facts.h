@@ -81,7 +81,6 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
     bool has_loaded, has_declined;
     bool got_resume_args; /* some Python process, which need not train */
     bool saves_on_request, is_saving;
-    bool has_trained;   /* a call has saved, or has made over one step */
     uint64_t good_step; /* of the current call's last resume point */
 
     unsigned call_count;
