@@ -18,7 +18,7 @@ done
 echo garbage >"$D/run/state/a b/.c"
 kill -9 $$
 END
-run 0 run ./announces && out_has 'resumed 2 run/state value2' && id=$(last_job) &&
+run 0 run "$retries" ./announces && out_has 'resumed 2 run/state value2' && id=$(last_job) &&
     exported "$id@1" copy && same "$(cat 'copy/run/state/a b/.c')" value1
 ok 'an announced path may be overwritten, and returns under its original name'
 run 0 run --set "resume.init_from=$id@1" sh -c 'cat "$WAFER_INIT_FROM/a b/.c"; [ -z "$(ls $WAFER_CKPT_DIR)" ]' && out_has value1
@@ -45,7 +45,7 @@ echo wafer: step=15
 $4
 kill -9 \$\$
 END
-    run 0 run --systems 2 --checkpoint-format "$1" ./saves && same "$(grep from "$folder/out")" "[0] from $2"
+    run 0 run "$retries" --systems 2 --checkpoint-format "$1" ./saves && same "$(grep from "$folder/out")" "[0] from $2"
     ok "$1: resumes from ${2%%:*} after: $4"
 }
 printf 'PK\003\004 a ZIP file without its end record' >cut.zip
@@ -67,7 +67,7 @@ program shrinks <<'END'
 echo wafer: step=10 && echo 'a whole save' >"$WAFER_OUTPUT_DIR/last.pkl" && await "$WAFER_OUTPUT_DIR.go"
 echo wafer: step=20 && echo 'a wh' >"$WAFER_OUTPUT_DIR/last.pkl" && eval "$1"
 END
-shrinks() { rm -rf shrunk* && id=$(start --output-dir shrunk ./shrinks "$1") && within 30 has_verified "$id" 1 && touch shrunk.go; }
+shrinks() { rm -rf shrunk* && id=$(start "$retries" --output-dir shrunk ./shrinks "$1") && within 30 has_verified "$id" 1 && touch shrunk.go; }
 for ending in 'sleep 3; exit 1' 'kill -9 $$'; do
     shrinks "$ending" && ends 0 "$id" && is "$id" .attempt 2 && logged "$id" 'resumed from a whole save' &&
         same "$(cat shrunk/.waferd/attempt-*/last.pkl.aside)" 'a wh'

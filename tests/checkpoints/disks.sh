@@ -30,7 +30,7 @@ stores --output-dir small/smaller ./tears step-10.pkl step-20.pkl x && resumes &
 ok 'a save that is only smaller is not deleted'
 rm -r small/smaller &&
     cp weights small &&
-    id=$(cd small && start sh -c '[ $WAFER_ATTEMPT = 2 ] || { mv weights last.pt && kill -9 $$; }') &&
+    id=$(cd small && start "$retries" sh -c '[ $WAFER_ATTEMPT = 2 ] || { mv weights last.pt && kill -9 $$; }') &&
     ends 0 "$id" &&
     logged "$id" 'no save was copied .* no room for three saves' &&
     rm small/last.pt

@@ -22,7 +22,7 @@ ends 0 "$(failing 'echo step ${n}0; echo $n >net.pt')"
 ok 'a guessed save with a higher printed step is progress'
 ends 0 "$(failing 'echo 1 >net_${n}0.pt; echo 1 >net_${n}5.pt; touch -d "2 seconds" net_${n}5.pt; rm -f net_$((n - 1))?.pt')"
 ok 'so are two guessed saves in one attempt'
-run 0 run --output-dir once -- sh -c '[ -e once/net.pt ] || { echo 1 >once/net.pt; exit 1; }'
+run 0 run --output-dir once "$retries" -- sh -c '[ -e once/net.pt ] || { echo 1 >once/net.pt; exit 1; }'
 ok 'a job that fails after one guessed save is retried'
 
 program forgetful <<'END'
@@ -43,6 +43,6 @@ program summary <<'END'
 [ -z "$1" ] || echo "{'loss': '$1', 'epoch': '1'}"
 echo "{'train_runtime': '9', 'train_loss': '0.88'}"
 END
-run 0 run ./summary 5.47 && is "$(last_job)" '.result.metric + 0' 5.47 && run 0 run ./summary && is "$(last_job)" .result.metric null
+run 0 run "$retries" ./summary 5.47 && is "$(last_job)" '.result.metric + 0' 5.47 && run 0 run "$retries" ./summary && is "$(last_job)" .result.metric null
 ok "the closing mean of a resumed Trainer is not the job's loss"
 finish

@@ -7,6 +7,7 @@ release=$("$(dirname "$0")/build_releases.sh" --last)
 install_release "$old" && start_controller && start_agent && first=$(start ./training) && second=$(start ./training) &&
     has_step_100 "$first" && has_step_100 "$second"
 ok "two trainings run under $release"
+rm -f "$folder"/documents/* # old clients print fewer keys than the current schemas require
 
 install_release "$current" && restart_agent && run 0 -o json system ls &&
     same "$(jq -c '.items[0].missing_capabilities - ["confinement", "network-filter", "job-limits", "owner-exclusion"]' "$folder/out")" '[]'

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The jobs of release 0.13.0 return by what that release has measured. record_returns.sh describes the jobs.
-# shellcheck disable=SC1091,SC2154,SC2034 # the libraries have the variables
+# shellcheck disable=SC1091,SC2016,SC2154,SC2034 # the libraries have the variables
 . "$(dirname "$0")/namespace_lib.sh"
 . "$(dirname "$0")/returns_lib.sh"
 [ -e /etc/machine-id ] || { echo '1..0 # SKIP the recorded host needs /etc/machine-id as a mount point' && exit; }
@@ -51,7 +51,9 @@ run 0 queue start gpu &&
     run 0 cancel --now 3
 ok 'the stop for a return counts as a move, although the job has not started in its own pool'
 
-blocker=$(start --set 'systems.names=[s4]' sleep infinity) &&
+# Only a program with a save is stopped for a return.
+sed -i '2i echo weights >"$WAFER_CKPT_DIR/step-1.pt"' waits &&
+    blocker=$(start --set 'systems.names=[s4]' sleep infinity) &&
     within 60 runs "$blocker" &&
     run 0 release 4 &&
     within 60 is_in 4 RUNNING gpu &&

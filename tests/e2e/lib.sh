@@ -50,6 +50,9 @@ cover() {
 # these do, and a job does not wait for who looks at it.
 quick_asan=$(printf '%s' "${ASAN_OPTIONS-}" | sed 's/detect_leaks=1/detect_leaks=0/')
 
+# This flag asks for retries, and keeps their defaults. A stand-in needs it if it has no save, or does no work after a restart.
+retries=--set=retry.count=without_progress
+
 # What is printed as JSON is kept, and checked at the end.
 wafer() {
     case " $* " in

@@ -69,22 +69,21 @@ run 0 run ./retrains quiet && once 'no step shows that the restarted program con
 ok 'a restart without steps gets a warning'
 
 # refuses LINE [FILE]: it prints the line, saves and crashes. Its restart writes the file, and exits with 0.
-# A file from the last clock tick before a restart may be that restart's own, so the save must be older.
 program refuses <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || { [ "$2" = --resume ] || echo model >"$D/$2"; exit 0; }
-echo "$1" && echo save >"$D/step-20.pt" && sleep 0.1 && exit 1
+echo "$1" && echo save >"$D/step-20.pt" && exit 1
 END
 restarts() { code=$1 && shift && run "$code" run --set retry.max=1 --resume-args --resume ./refuses "$@"; }
 restarts 1 'wafer: step=25 total=40' && err_has 'exited with code 0 at step 20 of 40, without a step or a changed file'
 ok 'a restart that does nothing has failed, if the program has reported a higher total'
-run 1 run --resume-args --resume ./refuses 'wafer: step=25 total=40' && is "$(last_job)" .attempt 3
-ok 'by default, the second such restart ends the job'
+run 1 run --resume-args --resume ./refuses 'wafer: step=25 total=40' && is "$(last_job)" .attempt 2
+ok 'by default, such a restart ends the job'
 restarts 0 'wafer: step=40 total=40' && same "$(count .)" 0 && restarts 0 'wafer: step=25 total=40' final.pt
 ok 'it has succeeded if it had reached that total, or if it writes a file'
 restarts 0 saving && once 'may be incomplete, because the restarted program showed no step' && ! err_has 'repeated its work' &&
     id=$(last_job) && run 0 ckpt export "$id" idle && once 'may be incomplete' && run 0 run --init-from "$id" true && once "job $id: .*incomplete"
 ok 'without a total, its result is in doubt, and those who use it are warned'
-id=$(start --hold --resume-args --resume ./refuses saving) && next=$(start --init-from "$id" true) && run 0 release "$id" &&
+id=$(start --hold "$retries" --resume-args --resume ./refuses saving) && next=$(start --init-from "$id" true) && run 0 release "$id" &&
     run 0 wait "$next" && once "job $id: .*incomplete"
 ok 'so is a job that has waited for it'
 
@@ -94,7 +93,7 @@ program copies <<'END'
 mkdir -p sharded/last && echo 'wafer: step=10' && echo a >sharded/last/__0_0.distcp && echo a >sharded/last/.metadata && await copied
 echo 'wafer: step=20' && echo b >sharded/last/__0_0.distcp && echo b >marker && touch -d '-1 min' marker && mv marker sharded/last/.metadata && kill -9 $$
 END
-id=$(start --output-dir sharded ./copies) && within 120 has_verified "$id" 10 && touch copied && ends 0 "$id" &&
+id=$(start "$retries" --output-dir sharded ./copies) && within 120 has_verified "$id" 10 && touch copied && ends 0 "$id" &&
     has_event "$id" 'WARNING.*save last, because a shard is newer than its .metadata'
 ok 'a restart says why it does not use a sharded save'
 

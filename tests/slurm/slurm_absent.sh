@@ -36,7 +36,7 @@ while :; do sleep 0.2; done
 END
 # crasher DIRECTORY: waits for the file `go`, saves twice, and fails. A second rank fails first.
 program crasher <<'END'
-[ -z "$WAFER_RESUME_FROM" ] || exec cat "$WAFER_RESUME_FROM"
+[ -z "$WAFER_RESUME_FROM" ] || exec tee "$1/model.pt" <"$WAFER_RESUME_FROM"
 echo run >>"runs.$WAFER_JOB_ID"
 await go
 [ "$RANK" = 0 ] || { await "$1/step-20.pt"; exit 7; }

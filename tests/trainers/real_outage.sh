@@ -31,19 +31,23 @@ ok "the client's error uses no retry, drains nothing, and moves the job after fa
 program saver <<'END'
 [ "$WAFER_POOL" = gpu ] || { [ ! -e down ] || { echo 'ClusterJobScheduleError: no capacity' && exit 1; } && exit 0; }
 trap 'exit 143' TERM
-echo 'wafer: step=1' && touch saver-runs && await never
+echo 'wafer: step=1' && echo weights >"$WAFER_OUTPUT_DIR/checkpoint_1.mdl" && touch saver-runs && await never
 END
 other=$(start --framework modelzoo --output-dir saved --set "$outage" ./saver) && within 60 test -e saver-runs && rm down && ends 0 "$other" &&
     is_in 'RUNNING gpu' && is "$id" .attempt 3 && touch go-on && ends 0 "$id" && is "$id" .pool wafer && has_event "$id" 'from step 20'
 ok 'a return waits for the next save of a program that cannot save at a stop'
 # As under torchrun, only the parent of the trainer has a handler.
 program launcher <<'END'
-[ "$WAFER_POOL" = gpu ] || exec ./saver
+if [ "$WAFER_POOL" = wafer ]; then
+    [ "$WAFER_ATTEMPT" != 1 ] || echo weights >"$WAFER_OUTPUT_DIR/checkpoint_5.mdl"
+    [ "$WAFER_ATTEMPT" = 1 ] || { touch fails-again && await stopped; }
+    exec ./saver
+fi
 trap 'exit 143' TERM
 python3 -c 'import time; print("wafer: step=7", flush=True); time.sleep(999)'
 END
-touch down && rm saver-runs && id=$(start --framework modelzoo --output-dir launched --set "$outage" ./launcher) &&
-    within 60 is "$id" .pool gpu && run 0 queue stop wafer && within 60 is "$id" .progress.step 7 && run 0 queue start wafer &&
+touch down && rm saver-runs fails-again stopped && id=$(start --framework modelzoo --output-dir launched --set "$outage" ./launcher) &&
+    within 60 test -e fails-again && run 0 queue stop wafer && touch stopped && within 60 is "$id" .progress.step 7 && run 0 queue start wafer &&
     other=$(start --framework modelzoo --output-dir saved-too --set "$outage" ./saver) && within 60 test -e saver-runs && rm down &&
     ends 0 "$other" && is_in 'RUNNING gpu' && is "$id" .progress.step 7 && run 0 cancel --now "$id"
 ok 'so it does if only a launcher catches the signal'
