@@ -49,6 +49,36 @@ START_TEST(the_facts_give_one_sentence)
 }
 END_TEST
 
+#define BASIS(name) WAFER__PROGRAM_EXIT__BASIS__##name
+
+static const struct {
+    struct restart_facts facts;
+    Wafer__ProgramExit__Basis alone, with_arguments;
+} bases[] = {
+    { { .point = POINT_NONE }, BASIS(NO_SAVE), BASIS(NO_SAVE) },
+    { { .point = POINT_KNOWN }, BASIS(SAVE), BASIS(SAVE) },
+    { { .point = POINT_GUESSED }, BASIS(GUESSED_SAVE), BASIS(SAVE) },
+    /* makemore loads its model, and counts from 0. */
+    { { .point = POINT_KNOWN, .has_ignored_save = true }, BASIS(IGNORED_SAVE), BASIS(SAVE) },
+    { { .point = POINT_KNOWN, .has_several_trainings = true },
+      BASIS(SEVERAL_TRAININGS),
+      BASIS(SAVE) },
+    { { .adapter = ADAPTER_ACTIVE }, BASIS(ADAPTER), BASIS(ADAPTER) },
+    { { .adapter = ADAPTER_WAITING }, BASIS(NO_SAVE), BASIS(NO_SAVE) },
+    { { .adapter = ADAPTER_WAITING, .adapter_has_run = true }, BASIS(ADAPTER), BASIS(ADAPTER) },
+};
+
+START_TEST(resume_arguments_make_a_doubtful_save_count)
+{
+    Wafer__Program program = WAFER__PROGRAM__INIT;
+
+    ck_assert_int_eq(restart_basis(&program, &bases[_i].facts), bases[_i].alone);
+    program.resume_args = (char *[]){ (char *)"--resume" };
+    program.n_resume_args = 1;
+    ck_assert_int_eq(restart_basis(&program, &bases[_i].facts), bases[_i].with_arguments);
+}
+END_TEST
+
 /* A supervisor runs as the job's owner, and may be of a later release. */
 START_TEST(only_the_values_of_this_release_are_known)
 {
@@ -76,6 +106,7 @@ int main(void)
     TCase *tcase = tcase_create("restart_forecast");
 
     tcase_add_loop_test(tcase, the_facts_give_one_sentence, 0, ELEMENTS(rows));
+    tcase_add_loop_test(tcase, resume_arguments_make_a_doubtful_save_count, 0, ELEMENTS(bases));
     tcase_add_test(tcase, only_the_values_of_this_release_are_known);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

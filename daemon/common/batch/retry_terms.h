@@ -1,5 +1,5 @@
-/* retry_terms — which decisions of model/trainer/restart_rule.h an agent in Slurm carries out while the
- * controller is away, and how the terms change for its next attempt.
+/* retry_terms — which decisions of model/trainer/restart_rule.h an agent in Slurm carries out while
+ * the controller is away, and how the terms change for its next attempt.
  *
  * tests/core/test_restart_rule.c compares the agent's verdict with the core's action. Pure. */
 #ifndef WAFERD_BATCH_RETRY_TERMS_H

@@ -44,7 +44,8 @@ static const struct {
     [REASON(NO_TRAINER_SAVE)] = { "the training has no usable save", " yet",
                                   "--save-every limits the time between two saves" },
     [REASON(GUESSED_SAVE)] = { "the save is only a guess", NULL,
-                               "name its saves with --saves; the job's log suggests a pattern" },
+                               "if it resumes from such files, name them with --saves; the job's "
+                               "log suggests a pattern" },
     [REASON(NO_RESUME_OPTION)] = { "no --resume-args", NULL,
                                    "if it needs an option to resume, name that with " RESUME_ARGS
                                        WITHOUT_PATH "; " FRAMEWORKS },
@@ -125,17 +126,18 @@ Wafer__ProgramExit__Basis restart_basis(const Wafer__Program *program,
                                         const struct restart_facts *facts)
 {
     bool awaits_known_adapter = facts->adapter == ADAPTER_WAITING && facts->adapter_has_run;
-    bool is_given = resuming_gives_save(program);
 
     if (adapter_chooses(program, facts) || awaits_known_adapter || facts->point == POINT_OF_LOOP)
         return BASIS(ADAPTER);
     if (facts->point == POINT_NONE)
         return BASIS(NO_SAVE);
+    if (resuming_gives_save(program)) /* the user has said how it resumes */
+        return BASIS(SAVE);
     if (facts->has_ignored_save)
         return BASIS(IGNORED_SAVE);
-    if (facts->has_several_trainings && !is_given)
+    if (facts->has_several_trainings)
         return BASIS(SEVERAL_TRAININGS);
-    return facts->point == POINT_GUESSED && !is_given ? BASIS(GUESSED_SAVE) : BASIS(SAVE);
+    return facts->point == POINT_GUESSED ? BASIS(GUESSED_SAVE) : BASIS(SAVE);
 }
 
 /* Whether the job would start again if the attempt ended now with this cause. A failure of the

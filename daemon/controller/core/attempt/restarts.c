@@ -108,7 +108,7 @@ static const char *why_it_cannot_resume(Wafer__ProgramExit__Basis basis)
 {
     switch (basis) {
     case WAFER__PROGRAM_EXIT__BASIS__GUESSED_SAVE:
-        return "its save is only a guess, and it has no --resume-args";
+        return "its save is only a guess, and it has neither --saves nor --resume-args";
     case WAFER__PROGRAM_EXIT__BASIS__IGNORED_SAVE: return "it seems not to have loaded its save";
     case WAFER__PROGRAM_EXIT__BASIS__SEVERAL_TRAININGS:
         return "it has saved several trainings, and may repeat the finished ones";
@@ -129,9 +129,11 @@ char *restart_describe(const struct job *job, const struct attempt_facts *facts,
     case REASON_CANNOT_RESUME:
         if (decision.action != RESTART_FAIL)
             return NULL;
-        return text_format("the program is not retried, because %s; if it can safely run again, "
-                           "run 'wafer resume %s', or submit it with --set retry.max=3",
-                           why_it_cannot_resume(facts->basis), job_label(&job->state).text);
+        return text_format(
+            "the program is not retried, because %s; 'wafer resume %s' runs the same "
+            "command again, so first remove any output that it would append twice; "
+            "--set retry.max=3 allows such restarts",
+            why_it_cannot_resume(facts->basis), job_label(&job->state).text);
     case REASON_REPEATED_ERROR:
         return text_copy("the program trained from the beginning again and failed at the same "
                          "step, so its retries are used up");

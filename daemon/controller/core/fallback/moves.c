@@ -12,9 +12,9 @@
 #include "core/fallback/two_pools.h"
 #include "core/governance/compliance.h"
 #include "model/attempt_files.h"
-#include "model/trainer/restart_rule.h"
 #include "model/program_resources.h"
 #include "model/trainer/fallback_size.h"
+#include "model/trainer/restart_rule.h"
 
 /* ---- unproven moves ---- */
 
