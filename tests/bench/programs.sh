@@ -104,7 +104,7 @@ sleep "0.$((500 + n * 7))"
 date +%s.%N >>stamps
 kill -9 $$
 END
-    ours=$(restart_ms wafer run --systems 2 sh dies.sh)
+    ours=$(restart_ms wafer run --systems 2 --set retry.count=without_progress sh dies.sh) # its last restart writes no output
     theirs=$(restart_ms env TORCH_DISABLE_SHARE_RDZV_TCP_STORE=1 "$WAFERD_TORCH_PYTHON" -m torch.distributed.run \
         --master-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 20 --no-python sh dies.sh)
     figure restart_vs_torchrun "$(calc "$theirs / $ours")" "2 ranks, median of 9: $ours ms with a 1 MiB restore, torchrun $theirs ms"
