@@ -17,7 +17,7 @@ enum { SEEDS = 12, JOBS = 60, ATTEMPTS = 8, PAUSE_S = 2 * 86400 };
     "program.command=null program.script=train program.launch=plain program.batch.append=true"
 #define RESUMES "program.resume_args=[--resume]"
 
-static const char *const programs[] = { "", "", RESUMES, SCRIPT, SCRIPT " " RESUMES };
+static const char *const programs[] = { "", "", RESUMES, SCRIPT, (SCRIPT " " RESUMES) };
 static const char *const retries[] = {
     "",
     "",

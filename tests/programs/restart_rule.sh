@@ -56,7 +56,7 @@ ok 'so it does if it writes only a log'
 id=$(start --output-dir scores --env TOTAL=40 ./skip scores 'echo 0.5 >scores/score.json') && ends 1 "$id" &&
     has_ended_as 'FAILED 2' && says 'the failed attempt had reached step 25'
 ok 'so it does if it evaluates the unfinished model'
-id=$(start --output-dir done --env KILL_AT=40 ./skip 'done' 'echo 0.9 >done/score.json') && ends 0 "$id" && has_ended_as 'SUCCEEDED 2' &&
+id=$(start --output-dir whole --env KILL_AT=40 ./skip whole 'echo 0.9 >whole/score.json') && ends 0 "$id" && has_ended_as 'SUCCEEDED 2' &&
     id=$(start --output-dir prints --env KILL_AT=40 --env TOTAL=40 ./skip prints 'echo accuracy 0.9') && ends 0 "$id"
 ok 'a restart that only repeats the final evaluation succeeds'
 

@@ -28,7 +28,7 @@ static bool is_certain_failure(const Wafer__RetryTerms *terms, const struct atte
 
     if (decision.is_counted && terms->may_fall_back)
         return false;
-    return !goes_back && !(rests_on_exit && exit->out_of_memory);
+    return !goes_back && !(rests_on_exit && exit && exit->out_of_memory);
 }
 
 /* Only the controller chooses an older save or another host, or waits for longer than Slurm's
@@ -36,7 +36,7 @@ static bool is_certain_failure(const Wafer__RetryTerms *terms, const struct atte
 static bool is_plain_retry(const Wafer__RetryTerms *terms, const struct attempt_facts *facts,
                            struct restart_decision decision)
 {
-    bool may_exceed_limit_again = !facts->has_saved && facts->exit->over_limit;
+    bool may_exceed_limit_again = !facts->has_saved && facts->exit && facts->exit->over_limit;
     bool may_need_older_save = decision.is_load_failure && !terms->has_no_save;
     bool must_back_off = terms->has_prompt_max && decision.failures > terms->prompt_max;
 
