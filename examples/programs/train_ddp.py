@@ -72,6 +72,7 @@ def main() -> None:
             save(model, optimizer, step, args.output_dir / name)
 
     if dist.get_rank() == 0:
+        args.output_dir.mkdir(parents=True, exist_ok=True)
         torch.save(network.state_dict(), args.output_dir / "model.pt")
     dist.barrier()
 
