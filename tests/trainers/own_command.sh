@@ -125,6 +125,15 @@ training.add_callback(counter)
 training.train(resume_from_checkpoint=save)
 print("counted", counter.count, "steps")
 END
+{
+    echo 'import argparse, click, gates, pathlib, trainer, transformers
+@click.command()
+@click.option("--resume_from_checkpoint")
+def main(resume_from_checkpoint):
+    save, args = resume_from_checkpoint, argparse.Namespace(learning_rate=0.01)'
+    sed -n '/^class Counter/,$ { s/counts/clicks/g; s/^/    /; p; }' counts.py
+    echo 'main()'
+} >clicks.py
 cat >plain.py <<'END'
 import os, runpy
 for script in "search.py", "strict.py", "guarded.py", "fit.py":
@@ -180,6 +189,8 @@ ok 'a script that refuses a used directory gets the option in a second start, wh
 
 { trains transformers counts "$python" counts.py && crashes 20 && ends_as_plain 2 && logged "$id" 'counted 40 steps'; } || print_log
 ok 'a script that declares the option gets it, and loads its own state'
+{ trains transformers clicks "$python" clicks.py && crashes 20 && ends_as_plain 2 && logged "$id" 'counted 40 steps'; } || print_log
+ok 'so does one that declares it with Click'
 
 { rm -r counts && trains transformers counts "$python" counts.py && is_at_gate 20 && run 0 cancel --now "$id" &&
     within 60 resume -- --learning_rate 0.02 && ends_as_plain 1 && logged "$id" 'counted 40 steps'; } || print_log &&

@@ -20,6 +20,7 @@ ADAPTERS = {
     "pytorch": ("pytorch_trainer", ["waferd"]),
 }
 RESUME_OPTIONS = {"transformers": "--resume_from_checkpoint", "lightning": "--ckpt_path"}  # as in the framework files
+COMMAND_RUNNERS = "fire.core", "click.core", "typer.main"  # the modules that call a command's function
 # Each creates some hundred thousand objects, and almost no garbage.
 LARGE_MODULES = "torch", "transformers", "transformers.modeling_utils", "transformers.trainer"
 FROZEN_BY_PYTHON = 2000  # at most; 3.12 freezes its immortal objects
@@ -140,6 +141,17 @@ class Process:
         if option:
             adapted_initialize.__wrapped__ = initialize  # type: ignore[attr-defined]
             argparse.Action.__init__ = adapted_initialize
+
+    def watch_command(self) -> None:
+        """Call this inside a training. Fire, Click and Typer pass an option as a parameter of a running function."""
+        parameter, is_declared = RESUME_OPTIONS.get(self.framework, "").lstrip("-"), False
+        frame = sys._getframe()
+        while frame.f_back:
+            code, is_command = frame.f_code, frame.f_back.f_globals.get("__name__") in COMMAND_RUNNERS
+            if is_command or frame.f_globals.get("__name__") == "__main__":  # a decorator may lie between
+                is_declared |= parameter in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+            self.has_resume_option |= is_command and is_declared
+            frame = frame.f_back
 
     def seed_module(self, module: "Any") -> None:
         if os.getpid() != self.pid:  # forked children that import a library get different states in a plain run

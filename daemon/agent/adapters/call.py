@@ -254,6 +254,7 @@ class Call:
             self.initial_nans = (
                 nans if len(nans) * 2 < sum(each.requires_grad for each in model.parameters()) else set()
             )
+        process.watch_command()
         has_no_start = self.is_trial or (self.rank and self.key)  # in its host's record
         if has_no_start or process.has_resume_option:
             facts.report("adapted", keep=True, call=process.framework, has_option=process.has_resume_option)
