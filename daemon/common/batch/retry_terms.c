@@ -16,7 +16,7 @@ bool exit_may_be_setback(const Wafer__ProgramExit *exit)
     return lacks_image || lacks_files || failed_restart || has_own_rule;
 }
 
-/* Slurm's report of a lack of memory may replace the exit, and the controller then decides anew. A
+/* Slurm's report of a lack of memory may replace the exit, and the controller then decides again. A
  * job that has just moved may go back to its own pool. */
 static bool is_certain_failure(const Wafer__RetryTerms *terms, const struct attempt_facts *facts,
                                struct restart_decision decision)
