@@ -22,7 +22,7 @@ from adapters.loop_fields import read_items  # noqa: E402
 from adapters.loop_files import Namer, path_for  # noqa: E402
 from adapters.loop_handles import Handles  # noqa: E402
 from adapters.loop_kinds import Kinds  # noqa: E402
-from adapters.loop_schedule import Moment, Schedule, Work, decide, is_last_chance  # noqa: E402
+from adapters.loop_schedule import Cost, Moment, Schedule, Work, decide, default_interval, is_last_chance  # noqa: E402
 from adapters.loop_source import Statement, place_of, without_time  # noqa: E402
 from adapters.loop_start import LONG, Start, Unsavable, list_names  # noqa: E402
 
@@ -414,7 +414,7 @@ class Source(Case):
             ({}, (58, 9), (1, 1), 0.1, False),
             ({}, (60, 9), (1, 1), 0.1, True),
             ({}, (10, 1), (10, 1), 0.1, True),
-            ({}, (10, 1), (10, 1), 1, False),
+            ({}, (10, 1), (10, 1), 0.25, False),
             ({}, (200, 9), (5, 1), 10, False),
             ({"most_seconds": 120}, (200, 9), (5, 1), 10, True),
             ({"seconds": 600}, (200, 9), (5, 1), 0.1, False),
@@ -424,14 +424,23 @@ class Source(Case):
             ({"steps": 10}, (1, 3), (0, 8), 0.1, True),
         ]
         for keys, unsaved, item, seconds, expected in rows:
-            self.assertEqual(Schedule(**keys).is_due(Work(*unsaved), Work(*item), seconds), expected, (keys, unsaved))
+            is_due = Schedule(**keys).is_due(Work(*unsaved), Work(*item), Cost(seconds))
+            self.assertEqual(is_due, expected, (keys, unsaved))
+
+    def test_the_default_interval(self):
+        rows = [(0, 0, 0, 60), (0.25, 4, 1 << 30, 56), (2, 4, 0, 200), (0.25, 4, 2000 << 20, 100), (0.5, 90, 0, 50)]
+        for *cost, expected in rows:
+            self.assertEqual(default_interval(*cost), expected, cost)
 
     def test_the_decision_after_an_item(self):
         flags = {"has_inner_save": False, "is_requested": False, "is_answered": False, "has_ranks": False}
-        usual = Moment(5, 100, Work(0.01, 1), Work(1, 4), 0.1, 9999, is_outermost=True, may_save=True, **flags)
+        usual = Moment(5, 100, Work(0.01, 1), Work(1, 4), Cost(0.1), 9999, is_outermost=True, may_save=True, **flags)
         rows = [
             ({}, (False, False, 6)),
-            ({"save_seconds": 0}, (True, False, 6)),
+            ({"cost": Cost()}, (True, False, 6)),
+            ({"unsaved": Work(57, 4), "cost": Cost(0.1, 4)}, (True, False, 6)),
+            ({"unsaved": Work(60, 4), "cost": Cost(0.1, 0, 2 << 30)}, (False, False, 6)),
+            ({"unsaved": Work(60, 4), "item": Work(10, 1), "cost": Cost(0.1, 0, 2 << 30)}, (False, False, 6)),
             ({"unsaved": Work(60, 4)}, (True, False, 6)),
             ({"left_seconds": 0.1}, (True, False, 6)),
             ({"has_inner_save": True}, (True, False, 6)),

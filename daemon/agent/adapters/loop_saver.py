@@ -66,6 +66,7 @@ class Saver:
         self.thread: threading.Thread | None = None
         self.is_complete = False  # whether the last save is complete
         self.completion_seconds = 0.0  # the duration of the last completion in a thread
+        self.host_bytes = 0  # the size of the last save on this host
 
     def wait(self) -> bool:
         """Returns whether the last save is complete."""
@@ -114,8 +115,9 @@ class Saver:
                 draft.attempt(Archive.borrow, archive, own, neighbours[0], theirs)
         size = draft.attempt(lambda: archive.size() + self.files.size()) or 0
         sizes = agreement.gather(f"{draft.topic}/size", size, neighbours)
+        self.host_bytes = sum(sizes)
         if self.rank == neighbours[0] and all(sizes):  # a rank with a problem has no size
-            draft.attempt(self.make_room, draft, sum(sizes))
+            draft.attempt(self.make_room, draft, self.host_bytes)
         draft.problem = max(agreement.gather(f"{draft.topic}/room", draft.problem, neighbours))
         draft.attempt(self.write_files, draft, archive)
         return size

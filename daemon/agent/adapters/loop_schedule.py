@@ -1,14 +1,35 @@
-"""When a loop saves. Pure."""
+"""When a loop saves, and the default interval of every adapter. Pure."""
 
 from __future__ import annotations
 
 from typing import Mapping, NamedTuple
 
-DEFAULT_SECONDS = 60
+DEFAULT_SECONDS = 60  # the most work that a crash loses
 LONG_ITEM_SECONDS = 5  # a stop may not wait for such an item
-SHARE = 0.02  # of the time, for saves at the default interval
+PAUSES_PER_INTERVAL = 100  # the default saves take less than 1% of the time
+HOST_BYTES_PER_SECOND = 20 << 20  # the most that the default saves write on average
 CHECK_SECONDS = 0.25  # between two agreements of the ranks
 MOST_UNCHECKED = 32  # items
+
+
+def least_interval(pause_seconds: float, host_bytes: int) -> float:
+    return max(PAUSES_PER_INTERVAL * pause_seconds, host_bytes / HOST_BYTES_PER_SECOND)
+
+
+def default_interval(pause_seconds: float, write_seconds: float, host_bytes: int) -> float:
+    """The seconds from one save to the next. The arguments are as in Cost.
+
+    A crash during the next write still resumes from the last save, so that write begins earlier by its duration.
+    """
+    return max(DEFAULT_SECONDS - write_seconds, least_interval(pause_seconds, host_bytes))
+
+
+class Cost(NamedTuple):
+    """Of the last save. Each is 0 before an attempt's first save."""
+
+    pause_seconds: float = 0  # how long it stopped the training
+    write_seconds: float = 0  # how long it then took in the background
+    host_bytes: int = 0  # of all ranks on this host
 
 
 class Schedule(NamedTuple):
@@ -18,15 +39,15 @@ class Schedule(NamedTuple):
     steps: int = 0
     most_seconds: float = 0  # checkpoint.max_interval
 
-    def interval(self, item: Work, save_seconds: float) -> float:
-        """By default, a long item is saved as often as SHARE allows."""
-        least = DEFAULT_SECONDS if item.seconds < LONG_ITEM_SECONDS else 0
-        default = float("inf") if self.steps else max(least, save_seconds / SHARE)
-        return min(self.seconds or default, self.most_seconds or float("inf"))
+    def interval(self, item: Work, cost: Cost) -> float:
+        """By default, a long item is saved as often as the cost allows."""
+        is_long = item.seconds >= LONG_ITEM_SECONDS
+        default = least_interval(cost.pause_seconds, cost.host_bytes) if is_long else default_interval(*cost)
+        return min(self.seconds or (float("inf") if self.steps else default), self.most_seconds or float("inf"))
 
-    def is_due(self, unsaved: Work, item: Work, save_seconds: float) -> bool:
+    def is_due(self, unsaved: Work, item: Work, cost: Cost) -> bool:
         """Whether another item like the last one would exceed the interval. No save is possible within that item."""
-        is_late = unsaved.seconds + item.seconds > self.interval(item, save_seconds)
+        is_late = unsaved.seconds + item.seconds > self.interval(item, cost)
         return is_late or 0 < self.steps < unsaved.steps + item.steps
 
     def items_to_next_check(self, unsaved: Work, item: Work) -> int:
@@ -54,7 +75,7 @@ class Moment(NamedTuple):
     length: int | None
     item: Work
     unsaved: Work
-    save_seconds: float  # how long the last save stopped the training; 0: this attempt has not saved yet
+    cost: Cost
     left_seconds: float  # until a known stop
     is_outermost: bool
     has_inner_save: bool  # an inner loop has saved during this iteration
@@ -62,7 +83,6 @@ class Moment(NamedTuple):
     is_answered: bool  # ... and the loop has answered that request
     may_save: bool
     has_ranks: bool
-    completion_seconds: float = 0  # how long the last save took in the background
 
 
 class Decision(NamedTuple):
@@ -73,10 +93,10 @@ class Decision(NamedTuple):
 
 def decide(schedule: Schedule, moment: Moment) -> Decision:
     """Rank 0 calls this after an iteration. An inner loop's last iteration is saved with the outer iteration."""
-    item, seconds, is_last = moment.item, moment.save_seconds, moment.done == moment.length
-    is_forced = not seconds or moment.has_inner_save or moment.is_requested
-    is_stop_near = is_last_chance(moment.left_seconds, item, seconds + moment.completion_seconds)
-    is_due = is_stop_near or schedule.is_due(moment.unsaved, item, seconds)
+    item, cost, is_last = moment.item, moment.cost, moment.done == moment.length
+    is_forced = not cost.pause_seconds or moment.has_inner_save or moment.is_requested
+    is_stop_near = is_last_chance(moment.left_seconds, item, cost.pause_seconds + cost.write_seconds)
+    is_due = is_stop_near or schedule.is_due(moment.unsaved, item, cost)
     is_wanted = moment.is_outermost if is_last else (is_forced or is_due) and not moment.is_answered
     stride = schedule.items_to_next_check(Work(0, 0) if is_wanted else moment.unsaved, item) if moment.has_ranks else 1
     next_check = min(moment.done + stride, moment.length) if moment.length and not is_last else moment.done + stride

@@ -29,7 +29,7 @@ from .loop_ranks import Agreement, find_ranks
 from .loop_resume import Resume
 from .loop_saver import Saver
 from .loop_saves import ORIGIN
-from .loop_schedule import Moment, Work, decide, read_schedule
+from .loop_schedule import Cost, Moment, Work, decide, read_schedule
 from .loop_source import without_time
 from .loop_start import Unsavable
 from .ranks import Ranks
@@ -222,9 +222,8 @@ class Training:
             length=level.done if is_exhausted else level.length,
             item=item,
             unsaved=Work(now - self.saved_at, self.step - self.saved_step),
-            save_seconds=self.save_seconds,
+            cost=Cost(self.save_seconds, self.saver.completion_seconds, self.saver.host_bytes),
             left_seconds=self.stop_time - time.time(),
-            completion_seconds=self.saver.completion_seconds,
             is_outermost=level is self.levels[0],
             has_inner_save=level.has_inner_save,
             is_requested=is_requested,
