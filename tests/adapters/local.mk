@@ -14,4 +14,7 @@ dist_check_SCRIPTS += tests/adapters/lightning_epochs.sh tests/adapters/lightnin
 EXTRA_DIST += tests/adapters/test_lightning_epochs.py tests/compat/lightning-key-1.tar.gz
 dist_check_SCRIPTS += tests/adapters/releases.sh tests/adapters/releases_oldest.sh tests/adapters/releases_newest.sh \
   tests/adapters/releases_pypi.sh tests/adapters/loop_frameworks.sh
+dist_check_SCRIPTS += tests/adapters/transformers_private.sh tests/adapters/transformers_private_oldest.sh \
+  tests/adapters/transformers_private_newest.sh
+EXTRA_DIST += tests/adapters/test_transformers_private.py
 EXTRA_DIST += tests/adapters/test_releases.py tests/adapters/test_loop_frameworks.py

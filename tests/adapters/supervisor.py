@@ -6,6 +6,7 @@ An attempt is a function that runs in a forked child, so that a test file import
 import atexit
 import compileall
 import functools
+import gc
 import importlib
 import json
 import os
@@ -49,6 +50,16 @@ def stop_once_settled():
     sys.modules["waferd_adapters.call"].await_stop = crash
 
 
+def make_private_save_due():
+    """The next point that allows a private save gets one. Each save is complete before the training goes on."""
+    module = sys.modules.get("waferd_adapters.private_saves")
+    if module:
+        sys.modules["waferd_adapters.save_writer"].SMALL_BYTES = sys.maxsize
+        hooks = sys.modules["waferd_adapters.loop_hooks"].current.hooks
+        for private in [each for each in gc.get_objects() if issubclass(type(each), module.PrivateSaves)]:
+            private.saved_at -= 10**6 * (private.hooks is hooks)
+
+
 def option():
     """The save in resume_args, as a script's parser would return it."""
     return sys.argv[-1] if "--resume" in sys.argv else None
@@ -81,11 +92,16 @@ class Job:
         self.home, self.framework = Path(home), framework
         self.record, self.count, self.may_decline = [], 0, False
         self.backup = None
+        self.has_private_saves = False
         self.out.mkdir(parents=True)
 
     @property
     def out(self):
         return self.home / "out"
+
+    @property
+    def private(self):
+        return self.home.parent / f"private-{self.home.name.partition('-')[0]}/waferd-private"
 
     def move(self):
         self.home = self.home.rename(self.home.with_name(self.home.name + "-moved"))
@@ -126,6 +142,7 @@ class Job:
                 "WAFER_JOB_ID": "1",
                 "WAFER_OUTPUT_DIR": str(self.out),
                 **({"WAFER_RESUME_FROM": str(self.out / given)} if given else {}),
+                **({"WAFER_ADAPTER_PRIVATE": str(self.private)} if self.has_private_saves else {}),
                 **variables,
             }
             prepared.append((scratch, environment))
@@ -214,6 +231,7 @@ def free_port():
 
 class Case(unittest.TestCase):
     framework = "transformers"
+    has_private_saves = False
 
     def setUp(self):
         self.directory = Path(tempfile.mkdtemp()).resolve()
@@ -223,7 +241,9 @@ class Case(unittest.TestCase):
 
     def new_job(self):
         self.job_count += 1
-        return Job(self.directory / f"job{self.job_count}", self.framework)
+        job = Job(self.directory / f"job{self.job_count}", self.framework)
+        job.has_private_saves = self.has_private_saves
+        return job
 
     def needs_devices(self, count):
         """Each rank needs a GPU of its own. A child asks, because this process must not initialize CUDA."""

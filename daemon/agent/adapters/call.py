@@ -24,7 +24,9 @@ In this order:
     finished       when the library's function has returned
 
 To read:
-    rank, is_trial, saves_on_request, is_appended, save, own_saves, earlier_result, first_step, step
+    rank, is_trial, saves_on_request, is_appended, save, is_private, own_saves, earlier_result, first_step, step
+
+private_saves.py extends a Call, and uses its other members too.
 """
 
 from __future__ import annotations
@@ -102,6 +104,10 @@ class Call:
         self.record: Record | None = None  # only in rank 0, and not for a trial
         self.key = ""
         self.save: Fact | None = None  # its own save, from which it resumes
+        self.private_obstacle = ""  # why it must make no private saves
+        self.save_paths: set[str] = set()  # of the library's saves in this attempt
+        self.save_count = 0
+        self.resume_step = -1  # of the last of those with an optimizer
         self.source = ""  # the name of the save that the adapter or resume_args gave to the library
         self.source_fact: Fact = {}  # what the record says about that save
         self.result: Fact | None = None  # once the training has finished
@@ -124,6 +130,11 @@ class Call:
     @property
     def rank(self) -> int:
         return self.ranks.rank
+
+    @property
+    def is_private(self) -> bool:
+        """Whether `save` is a private one, which the library cannot load."""
+        return bool(self.save and self.save["fact"] == "private")
 
     @property
     def past(self) -> Past:
@@ -165,6 +176,9 @@ class Call:
             is_from_other_pool=facts.IS_FROM_OTHER_POOL,
             earlier_pool=facts.EARLIER_POOL,
             releases=self.releases,
+            private_root=facts.PRIVATE_ROOT,
+            job=facts.JOB,
+            ranks=self.ranks.count,
         )
 
     def carry_out_choice(self, record: Record, situation: Situation, attempt: Attempt) -> Fact:
@@ -180,7 +194,8 @@ class Call:
             record.keep("start", call=choice.key, **choice.start)
             self.record = record
         fact = choice.source.save or record.history.find_save(str(choice.source.name))
-        return dict(choice.source._asdict(), key=choice.key, hold=choice.hold, result=choice.result, fact=fact)
+        fields = {name: getattr(choice, name) for name in ("key", "hold", "result", "private_obstacle")}
+        return dict(choice.source._asdict(), fact=fact, **fields)
 
     def choose(self, ranks: Ranks, argument: Any, describe: Callable[[], Situation]) -> Any:
         """The save to give to the library in place of `argument`. All ranks must call this."""
@@ -206,13 +221,14 @@ class Call:
         if choice["hold"]:
             stop_for_hold(choice["hold"])
         self.key, self.save, self.earlier_result = choice["key"], choice["save"], choice["result"]
+        self.private_obstacle = choice["private_obstacle"]
         self.source, self.source_fact = "", {}  # a call chooses again after a misfit
         if self.save or (is_appended and not choice["is_replaced"]):
             self.source, self.source_fact = choice["name"], choice["fact"]
         if not choice["is_replaced"]:
             return argument
         # Another rank may have its own directory, or find this one under another path.
-        is_elsewhere = ranks.rank and self.save and not os.path.exists(choice["path"])
+        is_elsewhere = ranks.rank and self.save and not self.is_private and not os.path.exists(choice["path"])
         return path_of(self.source) if is_elsewhere else choice["path"]
 
     @contextlib.contextmanager
@@ -237,6 +253,10 @@ class Call:
         else:
             facts.report("refused", keep=True, call=self.key, path=self.source)
         self.ranks.set_flag("refused")
+
+    def report_unfit(self, **fields: str) -> None:
+        """Any rank may report it, because only the facts of rank 0's host are kept."""
+        facts.report("unfit", keep=True, call=self.key, path=self.source, **fields)
 
     def write_alone(self, rank: int) -> None:
         """From now on, the other ranks need not confirm a save."""
@@ -361,6 +381,19 @@ class Call:
         finally:
             facts.report("synced")
 
+    def describe_save(self, step: int) -> Fact:
+        seconds = (self.save or {}).get("seconds", 0) + round(time.monotonic() - self.started_at)
+        return {
+            "step": step,
+            "seconds": seconds,
+            **self.shape,
+            **({"releases": self.releases} if self.releases else {}),
+        }
+
+    def is_in_save(self, path: str) -> bool:
+        """Whether a real path is a save that the library has written in this attempt, or lies within one."""
+        return any(path[:at] in self.save_paths for at, letter in enumerate(path + "/") if letter == "/")
+
     def saved(self, path: str, step: int, model: Any, is_full: bool, has_full: bool = False, **fields: Any) -> bool:
         """Returns whether the save is a resume point, as far as this rank knows.
 
@@ -370,7 +403,9 @@ class Call:
             return False
         is_finite, topic = self.check_weights(model), f"save/{step}"
         self.ranks.vote(topic, "" if is_finite else "nan")
-        self.has_saved = is_full
+        self.has_saved, self.resume_step = is_full, step if is_full else self.resume_step
+        self.save_paths.add(os.path.realpath(path))
+        self.save_count += 1
         if self.rank:
             return self.has_saved
         if not (is_full or has_full or self.is_trial):
@@ -382,11 +417,10 @@ class Call:
                 "with the job; give their directory, which the job's log names, to --output-dir",
                 f"the training saves in {os.path.dirname(name)}, but the output directory is {facts.ROOT}",
             )
-        seconds = (self.save or {}).get("seconds", 0) + round(time.monotonic() - self.started_at)
-        save = {"path": os.path.relpath(path_of(name), facts.ROOT), "step": step, "seconds": seconds, **self.shape}
+        save = {"path": os.path.relpath(path_of(name), facts.ROOT), **self.describe_save(step)}
         save.update(fields, fact="saved" if is_full and is_finite and not self.is_trial else "weights")
-        if self.releases:
-            save["releases"] = self.releases
+        if facts.is_save_requested():
+            save["is_requested"] = True
         if name != save["path"]:
             save["name"] = name
         # A script may save in rank 0 alone. Only the first such save waits.
@@ -506,6 +540,10 @@ class Call:
 
     def judge_start(self, error: BaseException) -> None:
         """Any rank may have the damaged shard. Only the facts of rank 0's host are kept, so rank 0 also asks."""
+        if self.is_private:
+            if is_load_error(error, None):
+                self.report_unfit()
+            return
         # The Trainer reads its random states only after loaded(), and an older release may fail there.
         is_own = (self.first_step is None or self.find_downgrade()) and is_load_error(error, self.loaders)
         count, needed = self.ranks.count, self.source_fact.get("ranks", self.ranks.count)

@@ -11,7 +11,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple, Protocol
 
-from .facts import digest, directory_of, is_within
+from .facts import digest, directory_of, is_within, private_path_of
 from .history import History, Past, save_name
 from .releases import Releases, describe_downgrade, describe_hold
 
@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from .facts import Fact
 
 HOLD_SECONDS = 3600  # a choice may discard this much saved training
+EXACT_SECONDS = 60  # a choice may repeat this much training for an exact resume
+AMBIGUITY = "the job has several trainings with the same settings and directory"
 UNKNOWN_STEP = sys.maxsize  # of a save that the record lacks
 
 
@@ -56,6 +58,9 @@ class Attempt(NamedTuple):
     is_from_other_pool: bool = False
     earlier_pool: str = ""  # that pool
     releases: Releases = {}  # of the call's libraries
+    private_root: str = ""  # "": it has no private saves
+    job: str = ""
+    ranks: int = 1
 
 
 class Source(NamedTuple):
@@ -78,6 +83,7 @@ class Choice(NamedTuple):
     aside: list[str] = []  # the names of the saves that the library would overwrite or rotate
     warning: str = ""
     detail: str = ""  # of the warning
+    private_obstacle: str = ""  # why no restart could use a private save of this call
 
 
 def call_key(framework: str, settings: Any, directory: str) -> str:
@@ -224,6 +230,37 @@ def avoid_unloadable(case: Case, save: Fact) -> Source | None:
     return earlier_argument(case)._replace(obstacle=downgrade or obstacle, is_downgrade=bool(downgrade))
 
 
+def is_private_usable(case: Case, save: Fact) -> bool:
+    """A private save fits only the same training. `wafer resume` may give it other arguments."""
+    attempt, needed = case.attempt, [case.past.saves.get(name, {"path": name}) for name in save.get("needs", [])]
+    is_same = save["job"] == attempt.job or save["command"] == attempt.command
+    is_alike = save["ranks"] == attempt.ranks and save.get("releases", {}) == attempt.releases
+    has_needs = all(case.is_present(each) and each.get("step", 0) <= save["step"] for each in needed)
+    is_complete = case.disk.exists(private_path_of(save["path"], attempt.private_root) + "/complete")
+    return is_same and is_alike and has_needs and is_complete and save.get("failures", 0) < 2
+
+
+def is_private_better(case: Case, private: Fact, own: Fact) -> bool:
+    """The library's save lacks the script's state, so an older private save may be worth a minute of training."""
+    is_inexact = private.get("has_own_state") or own.get("is_within_epoch")
+    is_near = own["step"] != UNKNOWN_STEP and own["seconds"] - private["seconds"] <= EXACT_SECONDS
+    is_wanted = own.get("is_requested") or case.past.result is not None  # by a stop, or as the call's result
+    return private["step"] >= own["step"] or bool(is_inexact and is_near and not is_wanted)
+
+
+def take_private_save(case: Case) -> Source | None:
+    attempt, past = case.attempt, case.past
+    if not attempt.private_root or attempt.is_pinned or past.misfit:
+        return None
+    if case.is_bound or case.is_ambiguous() or past.is_overwritten:
+        return None
+    save = next((each for each in reversed(past.private) if is_private_usable(case, each)), None)
+    own = (take_own_save(case) or Source(None)).save
+    if not save or (own and not is_private_better(case, save, own)):
+        return None
+    return Source(save["path"], True, private_path_of(save["path"], attempt.private_root), save)
+
+
 def take_own_save(case: Case) -> Source | None:
     """A save gets two tries, and all saves together get three. Trying every save would use up the retries."""
     past = case.past
@@ -275,7 +312,8 @@ def keep_argument(case: Case) -> Source:
     return Source(name or (True if case.situation.argument else None))  # a URL, or a path that is missing
 
 
-RULES = take_own_save, drop_refused_argument, drop_foreign_save, keep_argument  # the first with a result decides
+# The first with a result decides.
+RULES = take_private_save, take_own_save, drop_refused_argument, drop_foreign_save, keep_argument
 
 
 # ---- what becomes of the other saves ----
@@ -307,7 +345,7 @@ def reason_for_zero(case: Case, abandoned: list[str]) -> str:
     if case.past.refusals:
         return "it could not load any save that it tried"
     if case.is_ambiguous():
-        return "the job has several trainings with the same settings and directory"
+        return AMBIGUITY
     if case.past.is_overwritten:
         return "several trainings save into one directory"
     if abandoned:
@@ -361,7 +399,7 @@ def make_room(case: Case, choice: Choice) -> Choice:
     where = f"; the unused saves are now in {aside_directory(case.attempt.run)}" if choice.aside else ""
     if not save:
         return start_from_zero(case, choice, lost_saves(case, unwanted), where)
-    if past.refusals and save_name(save) not in past.refusals:
+    if past.refusals and save["fact"] != "private" and save_name(save) not in past.refusals:
         return step_back(case, choice, lost_saves(case, unwanted), where)
     return choice
 
@@ -393,7 +431,8 @@ def describe_start(case: Case, source: Source) -> Fact:
 def choose(history: History, situation: Situation, disk: Disk, attempt: Attempt) -> Choice:
     case = Case(history, situation, disk, attempt)
     source = next(filter(None, (rule(case) for rule in RULES)))
-    choice = Choice(case.key, source, case.past.result, start=describe_start(case, source))
+    obstacle = AMBIGUITY if case.is_ambiguous() else case.past.misfit and f"one did not fit: {case.past.misfit}"
+    choice = Choice(case.key, source, case.past.result, start=describe_start(case, source), private_obstacle=obstacle)
     is_scripts_choice = case.is_bound or (source.name and not source.is_replaced)
     is_as_plain_run = case.is_repeated() and case.is_ambiguous()  # the saves in its way belong to this attempt
     return choice if is_scripts_choice or is_as_plain_run else make_room(case, choice)

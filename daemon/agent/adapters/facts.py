@@ -8,7 +8,7 @@ record  The supervisor provides the lines of earlier attempts that have "keep": 
         first host, and are the same on all hosts. It may omit all but the newest 256 KiB.
 save    The supervisor creates it to ask for a save before a planned stop, and signals after `settled`.
         After `settled`, the Trainer waits up to two seconds.
-backup  The path of the save that a backup is reading, for a loop. It is missing between two backups.
+backup  The path of the loop's or private save that a backup is reading. It is missing between two backups.
 stop-time  When a time limit stops a loop, in seconds since 1970. The supervisor may replace it.
 restore-*  A request to restore the files that the script has deleted since the attempt began. It contains an absolute
         directory, or nothing for all. The adapter reports `deleted`, and waits until the request is gone.
@@ -38,6 +38,8 @@ step      {step, loss?, total?}
                         `total` corrects that of `loaded`.
 saved     {path, step}  From rank 0: the save is complete on every rank, and has an optimizer and no NaN weights.
 weights   {path, step}  From rank 0: the save is no resume point.
+private   {path, step}  From rank 0: a private save is complete on every rank. Its path is waferd-private/CALL/step-N.
+unsaved   {text}        From rank 0: why the last private save was not made, or "". The text completes "because ...".
 saving    {}            From every rank: it is about to answer the request.
 syncing   {}            From every rank: it writes a save, or completes one in the background. A planned stop waits ...
 synced    {}            ... until this fact says that this work is complete or has failed. Two such pairs may overlap.
@@ -65,6 +67,7 @@ WAFER_ADAPTER_IGNORE_NAN=1  The adapter does not check the weights.
 WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch or total than the save's is a `hold`.
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
 WAFER_ADAPTER_INTERVAL_US  checkpoint.max_interval, or 0.
+WAFER_ADAPTER_PRIVATE     The directory waferd-private, for private_saves.py. Without it, there are no private saves.
 
 In a script that uses the real Slurm, wafer-step sets WAFER_BATCH_NODE to the node of the job's only supervisor.
 
@@ -90,6 +93,7 @@ JOB = os.environ.get("WAFER_JOB_ID", "")
 CHECKPOINT_ROOT = os.path.realpath(os.environ.get("WAFER_CKPT_DIR") or os.environ.get("WAFER_OUTPUT_DIR") or ".")
 OUTPUT_ROOT = os.path.realpath(os.environ.get("WAFER_OUTPUT_DIR") or CHECKPOINT_ROOT)
 ROOT = CHECKPOINT_ROOT if os.environ.get("WAFER_ADAPTER") == "pytorch" else OUTPUT_ROOT
+PRIVATE_ROOT = os.environ.get("WAFER_ADAPTER_PRIVATE", "") and os.path.realpath(os.environ["WAFER_ADAPTER_PRIVATE"])
 GIVEN = os.environ.get("WAFER_RESUME_FROM", "")
 IS_PINNED = os.environ.get("WAFER_ADAPTER_PINNED") == "1"
 IS_ACCEPTED = os.environ.get("WAFER_ADAPTER_ACCEPT") == "1"
@@ -169,7 +173,7 @@ def read_stop_time() -> float:
 def is_read_by_backup(save: str) -> bool:
     try:
         with open(os.path.join(HOME, "backup"), "rb") as file:
-            return os.fsdecode(file.read()).endswith(name_of(save))
+            return os.fsdecode(file.read()).endswith("/".join(save.split("/")[-2:]))
     except OSError:
         return False
 
@@ -201,6 +205,14 @@ def name_of(path: str | os.PathLike[str]) -> str:
 
 def path_of(name: str) -> str:
     return os.path.normpath(os.path.join(ROOT, name))
+
+
+def private_name_of(path: str) -> str:
+    return os.path.join("waferd-private", os.path.relpath(path, PRIVATE_ROOT))
+
+
+def private_path_of(name: str, root: str = PRIVATE_ROOT) -> str:
+    return os.path.join(root, name.partition("/")[2])
 
 
 def directory_of(name: str) -> str:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 SUMMARY_BYTES = 96 * 1024
 SUMMARIZED_SAVES = 4
+PRIVATE_SAVES = 12  # another host has only the one of the last backup, which may be ten minutes old
 
 
 class Past:
@@ -25,6 +26,8 @@ class Past:
         self.argument: str | bool | None = None  # what the script itself passed to the library
         self.places: list[str] = []  # the directories of its saves in the latest run
         self.saves: dict[str, Fact] = {}  # by name, oldest first; "dropped" marks those of an abandoned course
+        self.private: list[Fact] = []  # its last private saves, oldest first
+        self.misfit = ""  # why one of those did not fit a restart
         self.refusals: list[str] = []  # the saves that it failed to load, since it last trained
         self.outdated: Fact = {}  # the releases that failed to load a save of newer ones
         self.result: Fact | None = None  # set once it has finished
@@ -44,15 +47,21 @@ class Past:
             self.refusals.append(name)
         self.start["is_refused"] = self.has_raised = True
 
+    def refuse_private(self, name: str, reason: str) -> None:
+        for save in self.private if not self.start.get("is_refused") else []:
+            save["failures"] = save.get("failures", 0) + (save["path"] == name)
+        self.start["is_refused"], self.misfit = True, self.misfit or reason
+
     def summarize(self) -> Fact:
         wanted = list(self.saves.values())[-SUMMARIZED_SAVES:] + self.current_saves()[-SUMMARIZED_SAVES:]
+        private = self.private if self.result is None else self.private[-1:]
         saves = {name: save for name, save in self.saves.items() if any(save is each for each in wanted)}
         # Drop the string tables of Lightning's older saves, or a long sweep would fill the record.
         if self.result is not None:
             for name, save in saves.items():
                 if save["step"] < wanted[-1]["step"]:
                     saves[name] = {key: value for key, value in save.items() if key != "strings"}
-        return {**vars(self), "saves": saves}
+        return {**vars(self), "saves": saves, "private": private}
 
 
 def save_name(save: Fact) -> str:
@@ -69,6 +78,8 @@ class History:
     places   {places}   It saves into these directories.
     trained  {}         It made a step after a refusal or a result.
     saved, weights      These also have "name" if it differs from the path, and what a resume needs.
+    private  {path, step, job, command, needs?, has_own_state?}  See private_saves.py. It also has the shape of `saved`.
+    unfit    {path, reason?}  It could not continue from that private save. With `reason`, no later one would fit.
     refused  {path}     From any rank: the library could not load that save. Each start counts once.
     outdated {releases}  From any rank: these releases are older than those of its save, and could not load it.
     doubted  {path}     It raised after the adapter had restored its own additions to that save.
@@ -141,6 +152,11 @@ class History:
             return  # a summary follows
         elif kind in ("saved", "weights"):
             self.apply_save(key, fact)
+        elif kind == "private":
+            earlier = [each for each in self.calls[key].private if each["step"] < fact["step"]]
+            self.calls[key].private = [*earlier[1 - PRIVATE_SAVES :], fact]
+        elif kind == "unfit":
+            self.calls[key].refuse_private(fact["path"], fact.get("reason", ""))
         elif kind == "places":
             self.apply_places(key, fact["places"])
         elif kind == "held":
@@ -173,6 +189,7 @@ class History:
         past.drop(
             [name for name, save in past.saves.items() if save["step"] > fact["after"] and name != fact["source"]]
         )
+        past.private = [save for save in past.private if save["step"] <= fact["after"]]
         past.saves.get(fact["source"], {}).pop("dropped", None)
         if not fact["source"]:
             past.refusals, past.result = [], None

@@ -31,8 +31,10 @@ def is_refused_by_torch(value: Any) -> bool:
     return False
 
 
-def is_load_error(error: BaseException, loaders: Iterable[Any]) -> bool:
+def is_load_error(error: BaseException, loaders: Iterable[Any] | None) -> bool:
     """Whether one of `loaders`, the library's functions that read a save, has raised it. Some may be None.
+
+    Without `loaders`, any function counts.
 
     A load may also wait for the other ranks, or run out of memory. Those errors say nothing about the save.
     PyTorch reports a damaged distributed checkpoint with a BaseException.
@@ -40,10 +42,11 @@ def is_load_error(error: BaseException, loaders: Iterable[Any]) -> bool:
     import traceback
 
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    codes = {getattr(inspect.unwrap(loader), "__code__", None) for loader in loaders}
+    codes = {getattr(inspect.unwrap(loader), "__code__", None) for loader in loaders or ()}
     network_error = getattr(sys.modules.get("torch.distributed"), "DistError", ())
     is_of_network = isinstance(error, network_error) or any(
         frame.f_globals is getattr(sys.modules.get(COLLECTIVES), "__dict__", None) for frame in frames
     )
     is_interrupt = isinstance(error, (KeyboardInterrupt, SystemExit, MemoryError)) or is_from_program(error)
-    return any(frame.f_code in codes for frame in frames) and not (is_of_network or is_interrupt)
+    is_within = loaders is None or any(frame.f_code in codes for frame in frames)
+    return is_within and not (is_of_network or is_interrupt or "OutOfMemory" in type(error).__name__)

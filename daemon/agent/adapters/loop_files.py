@@ -31,7 +31,7 @@ MOST_NAMES = 200
 SHORTEST_PART = 8  # a shorter string may be in a file's name by chance
 STARTED_NS = time.time_ns() - 10**7  # a newer file is the set-up's; the times of files are up to 10 ms early
 LIBRARY_FILES = re.compile(r"(^|/)(__pycache__|torchinductor_[^/]*|pymp-[^/]*|\.cache|\.triton|wandb)/")
-PRIVATE = HOME, os.path.realpath(facts.HOME), "/proc", "/sys"
+PRIVATE = HOME, facts.PRIVATE_ROOT or HOME, os.path.realpath(facts.HOME), "/proc", "/sys"
 
 Places = Dict[Any, str]  # the set-up's strings by their paths, and the job's directories
 

@@ -1,4 +1,4 @@
-"""Observes a running loop: its loss, optimizer steps, DataLoaders and files, and the script's signal handlers."""
+"""Observes a running training: its loss, optimizer steps, DataLoaders and files, and the script's signal handlers."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ import os
 import signal
 import sys
 import threading
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 from . import loop_deleted as deleted
 from . import loop_loaders as loaders
 from .loop_files import Files, real_path
-from .loop_level import Level
 from .loop_placer import before_optimizer_step
 from .loop_tables import note_open
 from .loop_tensors import has_used_gpu, has_values, is_compiling, values_of
+from .script_state import ScriptState
 
 SIGNALS = signal.SIGTERM, signal.SIGINT, signal.SIGUSR1, signal.SIGUSR2
 FILE_EVENTS = frozenset({"open", "os.rename", "os.link", "os.symlink", *deleted.EVENTS})
@@ -155,9 +155,9 @@ def install() -> None:
 
 
 class Hooks:
-    """Of one outermost loop. The loss is the last number on which the script has called backward()."""
+    """Of one call. The loss is the last number on which the script has called backward()."""
 
-    def __init__(self, on_step: Callable[[Any], Any], levels: list[Level], files: Files) -> None:
+    def __init__(self, on_step: Callable[[Any], Any], levels: Sequence[ScriptState], files: Files) -> None:
         self.on_step, self.pid, self.levels, self.files = on_step, os.getpid(), levels, files
         self.loss: Any = None
         self.scaled_id = 0

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import collections
-import contextlib
 import gc
 import inspect
 import itertools
-import os
 import sys
 import time
 from typing import Any, Callable, Iterable, Iterator, cast
@@ -18,14 +16,12 @@ from .guards import is_from_program
 from .loop_changes import Misfit
 from .loop_digests import number_for, spread
 from .loop_fields import read_items
-from .loop_files import Files, Places, temporary_places
-from .loop_filled import Filled
-from .loop_handles import Handles
+from .loop_files import Files
 from .loop_kinds import Kinds, derives_from
 from .loop_source import find_statement, place_of
 from .loop_start import Path, Start, Unsavable
-from .loop_tables import Tables
-from .loop_tensors import get_random_states, has_values, set_random_states
+from .loop_tensors import get_random_states, set_random_states
+from .script_state import ScriptState, find_roots
 
 said: set[str] = set()
 
@@ -90,22 +86,11 @@ def find_sources(items: Any, depth: int = 6) -> set[int]:
     return {id(items)}.union(*(find_sources(each, depth - 1) for each in parts))
 
 
-def find_roots(frame: Any, kinds: Kinds) -> dict[str, Any]:
-    roots = {"local": frame} if frame.f_code.co_flags & inspect.CO_OPTIMIZED else {}
-    roots["global"] = frame.f_globals
-    for name in sorted(filter(kinds.is_own, list(sys.modules))):
-        if sys.modules[name] is not None and name != "__mp_main__":  # a second name of __main__
-            roots[f"module:{name}"] = object.__getattribute__(sys.modules[name], "__dict__")
-    return roots
-
-
-class Level:
+class Level(ScriptState):
     def __init__(self, frame: Any, line: int, items: Iterable[Any], also: list[Any]) -> None:
+        super().__init__()
         self.frame, self.line, self.items, self.also = frame, line, items, also
         self.kinds = Kinds(str(frame.f_globals.get("__name__")).partition(".")[0])
-        self.start: Start | None = None
-        self.handles: Handles | None = None
-        self.problem = ""  # why it has no Start
         self.place: list[Any] = []
         self.length = length_of(items)
         self.given_range, self.wrap_range = find_range(items)  # as the script has made it in this attempt
@@ -128,33 +113,9 @@ class Level:
             self.statement = find_statement(self.frame, self.line, function)
             self.place = place_of(self.frame, self.line, self.kinds, read_items)
             self.entry = get_random_states()
-            self.tables = Tables(files)
-            self.filled = Filled(self.tables)
-            self.start = Start(find_roots(self.frame, self.kinds), self.kinds, self.also)
+            self.watch(files, lambda: Start(find_roots({"local": self.frame}, self.kinds), self.kinds, self.also))
         except Exception as error:
             self.problem = explain(error)
-
-    def started(self) -> Start:
-        if not self.start:
-            raise Unsavable(self.problem)
-        return self.start
-
-    def release(self) -> None:
-        """Call this before the first iteration. Afterwards, the Start's objects may be read only within held()."""
-        self.handles = Handles(self.start) if self.start else None
-
-    def held(self) -> Any:
-        return self.handles.held() if self.handles else contextlib.nullcontext()
-
-    def places(self) -> Places:
-        settings = self.started().settings.items()
-        texts = {path: os.fspath(x) for path, x in settings if isinstance(x, (str, os.PathLike))}
-        own = {"directory": os.getcwd(), "output": facts.OUTPUT_ROOT, "checkpoints": facts.CHECKPOINT_ROOT}
-        return {
-            **{path: text for path, text in texts.items() if text and "\0" not in text},
-            **temporary_places(),
-            **own,
-        }
 
     def counted(self) -> Any:
         """The items without their progress bar."""
@@ -170,16 +131,10 @@ class Level:
         return list(map(describe_item, spread(items[:done]))) if type(items) in (range, list, tuple) else None
 
     def capture(self, is_exhausted: bool) -> tuple[dict[str, Any], changes.Capture]:
-        with self.held():
-            found = changes.capture(self.started(), self.statement.is_temporary)
-        for writer in self.started().writers:
-            writer.flush()
-        places, variables = self.places(), self.started().paths
-        filled = self.filled.capture(places, variables)
+        state, found = self.capture_state(self.statement.is_temporary)
         contents = {
-            "changes": found.changes,
+            **state,
             "place": facts.digest(repr(self.place)),
-            "random": get_random_states(),
             "entry": self.entry,
             "done": self.done,
             "is_exhausted": is_exhausted,
@@ -187,8 +142,6 @@ class Level:
             "items": self.describe_done(self.done),
             "first_item": self.first_item,
             "last_item": self.last_item,
-            "tables": self.tables.capture(places, variables, filled),
-            "filled": list(filled.values()),
         }
         return contents, found
 
@@ -251,24 +204,5 @@ class Level:
             self.iterator = itertools.chain(list(itertools.islice(self.iterator, 1)), self.iterator)
         return self.done == save["done"]
 
-    def apply(self, save: dict[str, Any], ready: changes.Plan) -> None:
-        changes.apply(self.started(), ready)
-        set_random_states(save["random"])
-
     def __iter__(self) -> Iterator[Any]:
         return iter(self.items) if self.iterator is None else self.iterator
-
-    # A Call checks these for NaN.
-
-    def named_parameters(self) -> list[tuple[str, Any]]:
-        """The loop may have added parameters to its modules."""
-        start, is_parameter = self.start, lambda x: isinstance(x, sys.modules["torch"].nn.Parameter)
-        with self.held():
-            old = [start.objects[path] for path in start.memories] if start else []
-            modules = [start.objects[path] for path in start.modules] if start else []
-        new = [each for module in modules for each in vars(module).get("_parameters", {}).values()]
-        found = [each for each in old if each.is_leaf and each.requires_grad] + list(filter(is_parameter, new))
-        return list({str(id(each)): each for each in found if has_values(each) and not each.is_sparse}.items())
-
-    def parameters(self) -> list[Any]:
-        return [each for _, each in self.named_parameters()]

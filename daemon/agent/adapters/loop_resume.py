@@ -13,7 +13,7 @@ from . import loop_saves as saves
 from .call import Call
 from .loop_archive import FORMAT
 from .loop_changes import Misfit, Plan, changed_settings
-from .loop_files import Files, find_lost
+from .loop_files import Files
 from .loop_level import Level, say
 from .loop_ranks import Agreement
 from .loop_saves import ORIGIN
@@ -43,8 +43,7 @@ def warn_of_lost(paths: list[str]) -> None:
 
 def check_emptied(level: Level, save: dict[str, Any]) -> None:
     """Raises Misfit if a result would lack the finished iterations. A log is not worth repeating them."""
-    places = level.places()
-    lost = find_emptied(save.get("tables", []), places) + level.filled.find_reset(save.get("filled", []), places)
+    lost = level.find_emptied(save)
     results = [path for path in lost if not LOG_NAME.search(os.path.basename(path))]
     if results:
         say(describe_lost(results[0]))
@@ -99,15 +98,7 @@ class Resume:
         """After a move or `wafer resume`, the files are with the earlier pool or job, and only give a warning."""
         if levels[-1]["origin"] != ORIGIN:
             return
-        places, tables = self.levels[0].places(), levels[0].get("tables", [])
-        copied = {name for name, _, data in tables if data is not None}
-        rows = [row for row in levels[-1]["files"] if row[0] not in copied]
-        lost = find_lost(rows, places)
-        deleted = [path for path in lost if facts.is_within(path, facts.OUTPUT_ROOT)]
-        for directory in sorted(set(map(os.path.dirname, deleted))):
-            facts.restore_deleted(directory)
-        lost = find_lost(rows, places) if deleted else lost
-        needed = [path for path, is_lone_report in lost.items() if not is_lone_report]
+        needed = self.levels[0].find_lost(levels[-1]["files"], levels[0].get("tables", []))
         if needed:
             say(describe_lost(needed[0]))
             raise Misfit(LOST_FILES)
@@ -177,9 +168,8 @@ class Resume:
                 raise RuntimeError(
                     f"waferd.resumable: the save has finished {save['done']} items, but {level.done} exist"
                 )
-            level.apply(save, ready)
-            level.filled.restore(save.get("filled", []), level.places())
-        warn_of_lost(level.tables.restore(save.get("tables", []), level.places()))
+            lost = level.apply(save, ready)
+        warn_of_lost(lost)
         if save["format"] == 1:  # it has no copy of a table, and does not name the files that were open
             uncopied = [(name, (), None) for name, _, copy, *_ in save["files"] if not copy]
             warn_of_lost([*find_emptied(uncopied, level.places()), *level.tables.of_setup])

@@ -55,7 +55,8 @@ class Data(NamedTuple):
 
 def name_of(path: Path, depth: int = 3) -> str:
     """The name for a person. A key that is no short word may be a secret."""
-    steps = [path[0].partition(":")[2]] * path[0].startswith("module:") + list(path[1:])
+    is_namespace = path[0].startswith(("local", "global", "also"))
+    steps = [path[0].rpartition(":")[2]] * (not is_namespace) + list(path[1:])
     words = [step for step in steps if step not in HIDDEN_STEPS][:depth]
     is_word = lambda step: isinstance(step, int) or (len(step) < 30 and step.replace(".", "").isidentifier())  # noqa: E731
     return ".".join(str(step) if is_word(step) or str(step).isdigit() else "*" for step in words)

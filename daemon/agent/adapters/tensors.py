@@ -21,7 +21,8 @@ def describe_data(data: Any) -> Any:
 
 
 def describe_model(model: Any) -> Any:
-    return type(model).__name__, len(list(model.parameters()))
+    """After a search, the Trainer has no model until train() calls model_init."""
+    return None if model is None else (type(model).__name__, len(list(model.parameters())))
 
 
 def own_shard(parameter: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Removes an extra save of the Trainer. The script may keep files of its own, such as scores, in that directory.
+"""Finds the Trainer's best save, and removes an extra save. The script may keep its own files in that directory.
 
 A part is the name of a directory entry without its digits, so that one part covers the files of all ranks.
 """
@@ -9,6 +9,14 @@ import contextlib
 import os
 import re
 import shutil
+
+from . import facts
+
+
+def find_best(output_dir: str, name: str) -> str:
+    """A move changes its path. Rotation spares it only if that path begins with the text of output_dir."""
+    usual = os.path.join(output_dir, os.path.basename(name))
+    return usual if facts.name_of(usual) == name else facts.path_of(name)
 
 
 def part_of(name: str) -> str:

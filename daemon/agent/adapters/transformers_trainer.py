@@ -25,12 +25,14 @@ from .choose import Situation
 from .guards import guarded, require_release
 from .history import save_name
 from .loads import is_refused_by_torch
+from .loop_hooks import watch_files
 from .loop_kinds import GENERATORS, derives_from
 from .one_rank import expose_model
 from .ranks import Ranks
 from .releases import parse_release
 from .tensors import describe_data, describe_model
-from .transformers_extras import list_entries, remove_save, written_parts
+from .transformers_extras import find_best, list_entries, remove_save, written_parts
+from .transformers_private import TrainerSaves
 
 OLDEST_RELEASES = {4: 37, 5: 0}
 PACKAGES = {"Transformers": "transformers", "PyTorch": "torch"}
@@ -158,16 +160,19 @@ class WaferdCallback(TrainerCallback):
     def __init__(self, trainer: Any, is_trial: bool) -> None:
         can_save = not (trainer.args.ignore_data_skip or "://" in str(trainer.args.output_dir))
         self.trainer, self.call = trainer, Call(loaders(trainer), is_trial, can_save, PACKAGES)
-        self.overridden: dict[str, Any] = {}  # the trainer's own attributes that we have replaced
+        self.private: TrainerSaves | None = None
+        self.overridden: list[tuple[Any, str, Any]] = []  # each object, attribute and own value that we have replaced
         self.source: Any = None
         self.extras: dict[str, list[str] | None] = {}  # the parts of each extra save, if they are known
         self.earlier_entries: set[tuple[str, int]] = set()  # of the directory of the newest extra save
         self.log_columns: set[tuple[str, ...]] = set()  # the keys of each kind of log entry since the resume
         self.unlogged_loss: Any = 0.0  # the Trainer's sum since its last log entry
+        self.restored_loss = 0.0  # that sum in a private save, until a release without Trainer._tr_loss has got it
         self.earlier_loss = 0.0  # the sum of the earlier attempts
         self.loss_step = 0  # train_loss is the mean of the steps after this one
         self.mean_loss: float | None = None  # the corrected train_loss
         self.emptied: Any = None  # the loader, while skip_training() has replaced its class
+        self.is_within_epoch = False  # the current step has ended, and is not the last of its epoch
         self.is_due = self.is_extra = self.is_skipping = self.is_resumable = False
 
     def attach(self, argument: Any) -> Any:
@@ -186,30 +191,35 @@ class WaferdCallback(TrainerCallback):
             "_save_checkpoint": self.save,
             "_save_optimizer_and_scheduler": self.save_optimizer,
             "_issue_warnings_after_load": self.load_supplement,
-            "_maybe_log_save_evaluate": self.note_loss,
+            "_maybe_log_save_evaluate": self.end_step,
         }
         if self.call.save:
             wrappers["log"] = self.log
         for name, wrapper in wrappers.items():
-            self.override(name, functools.partial(wrapper, getattr(trainer, name)))
+            self.override(trainer, name, functools.partial(wrapper, getattr(trainer, name)))
+        self.private = TrainerSaves(self.call, trainer, self.override)
+        if self.call.is_private:
+            self.source = self.private.prepare_resume()
         trainer.add_callback(self)
         return self.source
 
-    def override(self, name: str, function: Callable[..., Any]) -> None:
-        self.overridden.setdefault(name, vars(self.trainer).get(name))
-        setattr(self.trainer, name, function)
+    def override(self, owner: Any, name: str, function: Callable[..., Any]) -> None:
+        self.overridden.append((owner, name, vars(owner).get(name)))
+        setattr(owner, name, function)
 
     @guarded
     def detach(self, has_returned: bool) -> None:
-        for name, original in self.overridden.items():
-            vars(self.trainer).pop(name, None)
-            vars(self.trainer).update({name: original} if original else {})
+        for owner, name, original in reversed(self.overridden):
+            vars(owner).pop(name, None)
+            vars(owner).update({name: original} if original else {})
         if self.emptied is not None:
             set_class(self.emptied, type(self.emptied).__bases__[0])
         if self in self.trainer.callback_handler.callbacks:
             self.trainer.remove_callback(self)
             if has_returned and self.call.finished(self.trainer.model, {} if self.has_finished() else None):
                 self.remove_extras()
+        if self.private:
+            self.private.end()
 
     def stoppers(self) -> list[Any]:
         return [each for each in self.trainer.callback_handler.callbacks if isinstance(each, EarlyStoppingCallback)]
@@ -234,27 +244,38 @@ class WaferdCallback(TrainerCallback):
     def on_train_begin(self, args: Any, state: Any, control: Any, train_dataloader: Any = None, **_: Any) -> None:
         call = self.call
         batch = args.train_batch_size * args.gradient_accumulation_steps * args.world_size
-        step, total = state.global_step, state.max_steps
-        call.loaded(self.trainer.model, step, total, batch, [str(args.output_dir)])
+        step = call.save["step"] if call.save and call.is_private else state.global_step
+        call.loaded(self.trainer.model, step, state.max_steps, batch, [str(args.output_dir)])
         if args.world_size == 1:
             expose_model(self.trainer.model_wrapped)
-        if not call.save:
+        if call.save:
+            self.resume(call.save, train_dataloader)
+        else:
             self.loss_step = getattr(self.trainer, "_initial_global_step", 0)  # the script may name a save itself
-            return
-        for save in [*call.own_saves, call.save]:
+        if self.private and not self.is_skipping:
+            self.private.begin_training(train_dataloader, bool(self.source))
+
+    def resume(self, source: dict[str, Any], loader: Any) -> None:
+        args, state = self.trainer.args, self.trainer.state
+        for save in [*self.call.own_saves, source]:
             state_path = os.path.join(facts.path_of(save_name(save)), "trainer_state.json")
             if save.get("is_extra") and os.path.exists(state_path):
                 self.extras[save_name(save)] = save.get("parts")
+        if self.private and self.call.is_private:
+            self.earlier_loss, self.loss_step, self.restored_loss = self.private.saved["losses"]
+            return
+        step, total = state.global_step, state.max_steps
         if step < total and parse_release(sys.modules["transformers"].__version__) < (4, 38):
             facts.warn("the resume may not be exact, because Transformers before 4.38 changes the order of the data")
-        self.restore_best(call.save.get("best"))
-        self.earlier_loss = call.save.get("loss_sum", 0.0)
-        self.loss_step = call.save.get("loss_step", 0) if "loss_sum" in call.save else step
-        self.restore_stoppers(getattr(state, "stateful_callbacks", {}), call.save.get("patience", []))
+        if source.get("best") and os.path.isdir(facts.path_of(source["best"])):
+            state.best_model_checkpoint = find_best(args.output_dir, source["best"])
+        self.earlier_loss = source.get("loss_sum", 0.0)
+        self.loss_step = source.get("loss_step", 0) if "loss_sum" in source else step
+        self.restore_stoppers(getattr(state, "stateful_callbacks", {}), source.get("patience", []))
         if self.has_finished():
-            self.skip_training(train_dataloader)
+            self.skip_training(loader)
         elif not args.ignore_data_skip:
-            repeat_orders(train_dataloader, int(state.epoch or 0))
+            repeat_orders(loader, int(state.epoch or 0))
 
     def restore_stoppers(self, states: dict[str, Any], counters: list[int]) -> None:
         """`states` are from the save, where older releases have none. `counters` are from the record."""
@@ -264,12 +285,6 @@ class WaferdCallback(TrainerCallback):
                 vars(stopper).update(saved["attributes"])
         for stopper, counter in zip(self.stoppers(), counters):
             stopper.early_stopping_patience_counter = counter
-
-    def restore_best(self, name: str | None) -> None:
-        """A move changes its path. Rotation spares it only if that path begins with the text of output_dir."""
-        if name and os.path.isdir(facts.path_of(name)):
-            usual = os.path.join(self.trainer.args.output_dir, os.path.basename(name))
-            self.trainer.state.best_model_checkpoint = usual if facts.name_of(usual) == name else facts.path_of(name)
 
     def skip_training(self, loader: Any) -> None:
         """The Trainer would train on, past max_steps or an early stop."""
@@ -281,10 +296,30 @@ class WaferdCallback(TrainerCallback):
 
         names = [name for name in ("_run_epoch", "get_batch_samples") if hasattr(self.trainer, name)]
         if names:
-            self.override(names[0], skip)
+            self.override(self.trainer, names[0], skip)
         else:  # before 4.46, only an epoch without batches ends the training at once
             set_class(loader, type(type(loader).__name__, (type(loader),), {"__iter__": no_batches}))
             self.emptied = loader
+
+    @guarded
+    def on_epoch_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if self.private and not self.is_skipping:
+            self.private.begin_epoch()
+            self.save_privately()
+
+    @guarded
+    def save_privately(self, is_for_stop: bool = False) -> None:
+        trainer, private, control = self.trainer, self.private, self.trainer.control
+        step, best = trainer.state.global_step, trainer.state.best_model_checkpoint
+        if not private or control.should_training_stop or control.should_epoch_stop or step >= trainer.state.max_steps:
+            return
+
+        def capture() -> dict[str, Any]:
+            unlogged = 0.0 if hasattr(trainer, "_tr_loss") else float(self.unlogged_loss) + self.restored_loss
+            return {**private.capture_position(), "losses": (self.earlier_loss, self.loss_step, unlogged)}
+
+        if private.is_small() if is_for_stop else private.is_due(step):
+            private.save(step, capture, **({"needs": [facts.name_of(best)]} if best else {}))
 
     @guarded
     def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
@@ -299,17 +334,25 @@ class WaferdCallback(TrainerCallback):
     @guarded
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         self.call.stepped(state.global_step)
+        self.is_within_epoch = bool(state.epoch % 1)
         self.is_due = self.call.is_save_due(state.global_step)
         is_overdue = self.call.is_overdue(state.global_step)
         # A resume from an epoch's last step would skip that epoch's evaluation, and could change the best model.
         is_busy = control.should_save or control.should_evaluate or control.should_training_stop
-        if (self.is_due or is_overdue) and state.epoch % 1 and not (is_busy or control.should_epoch_stop):
+        if (self.is_due or is_overdue) and self.is_within_epoch and not (is_busy or control.should_epoch_stop):
             control.should_save = self.is_extra = True
 
-    def note_loss(self, log_save_evaluate: Callable[..., Any], *words: Any, **options: Any) -> Any:
+    def end_step(self, log_save_evaluate: Callable[..., Any], *words: Any, **options: Any) -> Any:
+        """The library also calls this after an epoch."""
         if words and isinstance(words[0], sys.modules["torch"].Tensor):
             self.unlogged_loss = words[0]  # a log entry sets this tensor to zero
-        return log_save_evaluate(*words, **options)
+            if self.restored_loss:
+                self.unlogged_loss, self.restored_loss = words[0].add_(self.restored_loss), 0.0
+        result = log_save_evaluate(*words, **options)
+        if self.is_within_epoch:
+            self.save_privately()
+        self.is_within_epoch = False
+        return result
 
     def sum_losses(self) -> float:
         """Of all attempts, up to the last log entry."""
@@ -343,6 +386,8 @@ class WaferdCallback(TrainerCallback):
     def save(self, save_checkpoint: Callable[..., Any], *words: Any, **options: Any) -> Any:
         """A script's signal handler may call this directly, or exit before on_save."""
         args, is_extra, self.is_extra = self.trainer.args, self.is_extra, False
+        if is_extra and self.is_due:  # before the script's callbacks notice the extra save
+            self.save_privately(is_for_stop=True)
         if is_extra:
             self.earlier_entries = list_entries(self.save_path())
         changes = EXTRA_OPTIONS if is_extra else {}
@@ -396,6 +441,10 @@ class WaferdCallback(TrainerCallback):
         if name in self.extras:
             parts = self.extras[name] = written_parts(self.save_path(), self.earlier_entries)
             self.call.list_save(name, parts)
+        is_answer = is_due or (args.world_size == 1 and facts.is_save_requested())
+        if self.private and is_answer and self.is_within_epoch:
+            self.save_privately(is_for_stop=True)
+            self.private.wait()
         self.call.settle_request(is_due and (self.is_resumable or not args.save_only_model))
 
     def restore_columns(self, history: list[dict[str, Any]]) -> None:
@@ -423,6 +472,8 @@ def with_epoch(skip_first_batches: Callable[..., Any]) -> Callable[..., Any]:
     def adapted_skip(dataloader: Any, *words: Any, **options: Any) -> Any:
         if getattr(type(dataloader), "__iter__", None) is no_batches:
             return dataloader
+        if id(dataloader) in TrainerSaves.resuming:
+            return TrainerSaves.resuming.pop(id(dataloader)).skip_batches(dataloader)
         rest = skip_first_batches(dataloader, *words, **options)
         if hasattr(dataloader, "iteration") and hasattr(rest, "iteration"):
             rest.iteration = dataloader.iteration
@@ -472,5 +523,7 @@ def adapt(module: Any) -> None:
                 callback.detach(has_returned)
 
     trainer.train = adapted_train
+    if facts.PRIVATE_ROOT:
+        watch_files()
     if hasattr(module, "skip_first_batches"):
         module.skip_first_batches = with_epoch(module.skip_first_batches)

@@ -48,6 +48,9 @@ adapter_sources = daemon/agent/adapters/__init__.py daemon/agent/adapters/call.p
   daemon/agent/adapters/lightning_trainer.py daemon/agent/adapters/modelzoo_gpus.py \
   daemon/agent/adapters/modelzoo_trainer.py daemon/agent/adapters/transformers_trainer.py \
   daemon/agent/adapters/transformers_extras.py \
+  daemon/agent/adapters/private_saves.py daemon/agent/adapters/private_state.py \
+  daemon/agent/adapters/transformers_data.py daemon/agent/adapters/transformers_private.py \
+  daemon/agent/adapters/save_writer.py daemon/agent/adapters/script_state.py \
   daemon/agent/adapters/pytorch_trainer.py daemon/agent/adapters/loop_changes.py \
   daemon/agent/adapters/loop_digests.py daemon/agent/adapters/loop_fields.py \
   daemon/agent/adapters/loop_files.py daemon/agent/adapters/loop_hooks.py \
