@@ -86,7 +86,7 @@ const struct flag flags[FLAGS] = {
                      .summary = "the names of the program's saves, such as 'step-*.pt'",
                      .repeats = REPEATS, .key = "checkpoint.saves", .is_text = true },
     [FLAG_SAVE_EVERY] = { "save-every", 0, "DURATION",
-                          .summary = "make a resumable loop or the Trainer save this often",
+                          .summary = "make a loop or the Trainer save this often, or never",
                           .key = "checkpoint.max_interval" },
     [FLAG_MAX_FAILS] = { "max-fails", 0, "N",
                          .summary = "start no more tasks of the array after N have failed",

@@ -313,10 +313,13 @@ static void warn(const struct command *command, const Wafer__JobSpec *spec)
                      "warning: your PATH and directory are not passed on to %s; set "
                      "program.env.PATH and program.workdir to select an environment there",
                      command->ssh_host);
-    if (spec->checkpoint && spec->checkpoint->max_interval &&
-        !framework_saves_on_time(spec->program))
+    const Wafer__Limit *interval = spec->checkpoint ? spec->checkpoint->max_interval : NULL;
+    if (interval && interval->us && !framework_saves_on_time(spec->program))
         message_note(command, "warning: --save-every (checkpoint.max_interval) has no effect "
                               "without the adapter of --framework transformers or pytorch");
+    if (interval && !interval->us && !framework_saves_privately(spec->program))
+        message_note(command, "warning: --save-every never has no effect without the adapter of "
+                              "--framework transformers or lightning");
     if (spec->checkpoint && spec->checkpoint->every && !framework_adapts_loops(spec->program))
         message_note(command, "warning: a program decides when it saves; checkpoint.every only "
                               "sets WAFER_CKPT_EVERY_STEPS and WAFER_CKPT_EVERY_SECONDS");

@@ -12,3 +12,4 @@ EXTRA_DIST += tests/checkpoints/cszoo tests/checkpoints/lib.sh tests/checkpoints
 dist_check_SCRIPTS += tests/checkpoints/result.sh tests/checkpoints/quota.sh tests/checkpoints/phases.sh tests/checkpoints/adapter.sh
 EXTRA_DIST += tests/checkpoints/slow_backup.sh tests/checkpoints/phased_zoo.py
 dist_check_SCRIPTS += tests/checkpoints/shared_directory.sh tests/checkpoints/rescue.sh
+dist_check_SCRIPTS += tests/checkpoints/private_saves.sh

@@ -11,7 +11,7 @@ static const struct {
 } synonyms[] = {
     { "true", "yes y on 1" },
     { "false", "no n off 0" },
-    { "unlimited", "infinite infinity inf" },
+    { "unlimited", "infinite infinity inf never" },
     { "bf16", "bfloat16 torch.bfloat16 bf16-mixed" },
     { "fp16", "float16 torch.float16 half 16-mixed" },
     { "fp32", "float32 torch.float32" },

@@ -21,6 +21,7 @@
 #define INDEX_BYTES_MAX  (INT64_C(2) << 30)
 #define OWN_DIRECTORY    ".waferd" /* Waferd also adds .waferd-job and waferd-phases.json */
 #define PRIVATE_PREFIX   OWN_DIRECTORY "/private"
+#define PRIVATE_SAVES    "waferd-private" /* see exec/files/private_saves.h */
 
 /* Of a save. The values are stored. An older index may have 2, for a guess. */
 enum certainty {

@@ -56,8 +56,9 @@ void scratch_name(struct attempt *attempt, const char *directory)
 
 bool scratch_is_reserved(const char *name)
 {
-    return fnmatch("@(" TEMPORARY "|cache|.waferd-*|" SCRATCH_RECORD "|" UNSTORED ")", name,
-                   FNM_EXTMATCH) == 0;
+    return fnmatch("@(" TEMPORARY "|cache|.waferd-*|" SCRATCH_RECORD "|" PRIVATE_SAVES "|" UNSTORED
+                   ")",
+                   name, FNM_EXTMATCH) == 0;
 }
 
 bool scratch_is_temporary(const char *name)

@@ -5,12 +5,10 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/fs.h>
-#include <linux/magic.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/statvfs.h>
-#include <sys/vfs.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
@@ -157,13 +155,6 @@ static int compare_sizes(const void *left, const void *right)
     return (a->bytes > b->bytes) - (a->bytes < b->bytes);
 }
 
-static bool is_in_memory(const char *path)
-{
-    struct statfs system;
-
-    return statfs(path, &system) == 0 && system.f_type == TMPFS_MAGIC;
-}
-
 /* An open file must not keep the program from removing the directory of its previous save. */
 static bool may_hold(int fd)
 {
@@ -191,7 +182,7 @@ static bool may_copy(const struct tree *tree, uint64_t bytes, uint64_t room_byte
     if (tree->scratch_limit_bytes &&
         disk_usage_bytes(tree->scratch, "") + bytes > tree->scratch_limit_bytes)
         return false;
-    if (is_in_memory(tree->scratch) && !is_in_memory(tree->root))
+    if (file_system_at(tree->scratch).is_in_memory && !file_system_at(tree->root).is_in_memory)
         return false; /* the copies would count towards the job's memory limit */
     return has_room(tree->scratch, bytes, is_other_disk ? 0 : room_bytes);
 }

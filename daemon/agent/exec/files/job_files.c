@@ -244,7 +244,7 @@ bool job_files_are_current(const struct job_files *job_files, const char *path)
                : is_current_mark(job_files, &job_files->earlier);
 }
 
-static bool has_several_nodes(const Wafer__RunLaunch *launch)
+bool launch_has_several_nodes(const Wafer__RunLaunch *launch)
 {
     for (size_t i = 0; launch->native_dir && i < launch->n_inherited; i++)
         if (fnmatch("SLURM_JOB_NUM_NODES=!(1)", launch->inherited[i], FNM_EXTMATCH) == 0)
@@ -275,14 +275,14 @@ void job_files_claim(struct job_files *job_files)
         return;
     if (attempt->launch->run_dir && !attempt->output_dir) {
         tree->clock_offset_ns = mark_clock_offset_ns(tree->root, &(int64_t){ 0 });
-        job_files->saves.may_be_shared = has_several_nodes(attempt->launch);
+        job_files->saves.may_be_shared = launch_has_several_nodes(attempt->launch);
     }
     if (attempt->output_dir) {
         struct mark private = mark_read_path(tree->scratch);
         job_files->has_private_files = is_current_mark(job_files, &private);
         tree->clock_offset_ns = mark_clock_offset_ns(attempt->output_dir, &now_ns);
         job_files->saves.private_lag_ns = tree->clock_offset_ns;
-        job_files->saves.may_be_shared = has_several_nodes(attempt->launch);
+        job_files->saves.may_be_shared = launch_has_several_nodes(attempt->launch);
         tree->root = attempt->output_dir;
         tree->private_root = attempt->checkpoint_dir;
         tree->is_users = true;

@@ -51,6 +51,8 @@ bool job_files_were_here(const struct job_files *job_files);
 /* Whether the last attempt that stored files, or a later one, has used the directory of `path`. */
 bool job_files_are_current(const struct job_files *job_files, const char *path);
 
+/* Whether the job has several hosts, or a batch script that has several nodes of the real Slurm. */
+bool launch_has_several_nodes(const Wafer__RunLaunch *launch);
 /* Whether the tree is the user's own directory, which outlasts the job. */
 bool job_files_have_lasting_root(const struct job_files *job_files);
 /* Whether the job has no output directory, and `index` has only the saves of waferd.resumable(). */

@@ -12,6 +12,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
   daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \
+  daemon/agent/exec/files/private_saves.c daemon/agent/exec/files/private_saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \
   daemon/agent/exec/files/sharing.c daemon/agent/exec/files/sharing.h \
   daemon/agent/exec/files/submitted.c daemon/agent/exec/files/submitted.h \

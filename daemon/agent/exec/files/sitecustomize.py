@@ -123,8 +123,8 @@ def load_adapter() -> None:
     """adapter.c writes the settings just before the program starts, so a converter runs without the adapter."""
     directory = os.path.join(HERE, "adapter")
     try:
-        with open(os.path.join(directory, "settings")) as file:
-            settings = dict(line.split("=") for line in file.read().split())
+        with open(os.path.join(directory, "settings"), "rb") as file:
+            settings = dict(line.split("=", 1) for line in os.fsdecode(file.read()).split("\n") if line)
     except OSError:
         return
     os.environ.update(settings, WAFER_ADAPTER_DIR=directory)

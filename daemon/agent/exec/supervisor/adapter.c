@@ -182,6 +182,7 @@ static void on_fact(void *userdata, const struct fact *fact)
         self->trainer.saves_elsewhere = fact->path && path_is_within(fact->path, "..");
         on_saved(self, fact);
         break;
+    case FACT_PRIVATE: note_resume_point(self, fact->step); break;
     case FACT_WEIGHTS: on_saved(self, fact); break;
     case FACT_DELETED: trainer_restore_deleted(self); break;
     case FACT_DIVERGED: on_diverged(self); break;
@@ -265,7 +266,7 @@ void trainer_warn_if_absent(struct supervisor *self)
 
 void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save)
 {
-    if (self->trainer.adapter.directory && framework_adapts_loops(self->attempt->spec->program))
+    if (self->trainer.adapter.directory)
         adapter_announce_backup(&self->trainer.adapter, save ? save->path : NULL);
 }
 

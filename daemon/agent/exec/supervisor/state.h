@@ -445,7 +445,7 @@ bool trainer_knows_save(const struct supervisor *self, const struct save *save);
 uint64_t trainer_step_of(const struct supervisor *self, const struct save *save); /* 0: unknown */
 void trainer_note_absence(struct supervisor *self);   /* the program trains without its adapter */
 void trainer_warn_if_absent(struct supervisor *self); /* at the attempt's saves */
-/* Tell a loop which save a backup is reading, so that it keeps that save. NULL: none. */
+/* Tell the adapter which save a backup is reading, so that it keeps that save. NULL: none. */
 void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save);
 /* Find out whether the program could save at a stop. */
 void trainer_check_stop(struct supervisor *self);

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "exec/files/private_saves.h"
 #include "io/files.h"
 #include "io/python.h"
 #include "model/message.h"
@@ -205,17 +206,22 @@ static int write_settings(const struct adapter *adapter, const struct resumption
     const Wafer__StartJob *start = attempt->launch->start;
     const Wafer__CheckpointSpec *checkpoint = attempt->spec->checkpoint;
     int64_t interval_us = checkpoint && checkpoint->max_interval ? checkpoint->max_interval->us : 0;
-    owned(free) char *text = text_format(
-        "WAFER_ADAPTER=%s\n"
-        "WAFER_ADAPTER_RUN=%" PRIu64 ".%" PRIu64 ".%" PRIu64 "\n"
-        "WAFER_ADAPTER_PINNED=%d\nWAFER_ADAPTER_ACCEPT=%d\nWAFER_ADAPTER_IGNORE_NAN=%d\n"
-        "WAFER_ADAPTER_KEEP_SCHEDULE=%d\nWAFER_ADAPTER_GPUS=%d\n"
-        "WAFER_ADAPTER_INTERVAL_US=%" PRId64 "\n",
-        adapter->name, start->job, start->fence->term, start->fence->epoch, resumption->is_pinned,
-        start->accepts_start, options.ignores_nan, options.keeps_schedule,
-        start->falls_back_to_gpus, interval_us);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    return write_file(adapter->directory, "settings", text, strlen(text));
+    buffer_format(&text,
+                  "WAFER_ADAPTER=%s\n"
+                  "WAFER_ADAPTER_RUN=%" PRIu64 ".%" PRIu64 ".%" PRIu64 "\n"
+                  "WAFER_ADAPTER_PINNED=%d\nWAFER_ADAPTER_ACCEPT=%d\nWAFER_ADAPTER_IGNORE_NAN=%d\n"
+                  "WAFER_ADAPTER_KEEP_SCHEDULE=%d\nWAFER_ADAPTER_GPUS=%d\n"
+                  "WAFER_ADAPTER_INTERVAL_US=%" PRId64 "\n",
+                  adapter->name, start->job, start->fence->term, start->fence->epoch,
+                  resumption->is_pinned, start->accepts_start, options.ignores_nan,
+                  options.keeps_schedule, start->falls_back_to_gpus, interval_us);
+    if (private_saves_are_wanted(attempt) && !private_saves_obstacle(attempt)) {
+        owned(free) char *directory = private_saves_directory(attempt);
+        buffer_format(&text, "WAFER_ADAPTER_PRIVATE=%s\n", directory);
+    }
+    return write_file(adapter->directory, "settings", buffer_data(&text), text.length);
 }
 
 static int write_files(struct adapter *adapter, const char *hook,

@@ -21,7 +21,8 @@ static const char *const names[] = {
     [FACT_HOLD] = "hold",         [FACT_SAVING] = "saving",     [FACT_SYNCING] = "syncing",
     [FACT_SYNCED] = "synced",     [FACT_DELETED] = "deleted",   [FACT_GIVEN] = "given",
     [FACT_ENDED] = "ended",       [FACT_SEEDS] = "seeds",       [FACT_UNIMPORTED] = "unimported",
-    [FACT_ATTACHED] = "attached", [FACT_SKIPPED] = "skipped",
+    [FACT_ATTACHED] = "attached", [FACT_SKIPPED] = "skipped",   [FACT_PRIVATE] = "private",
+    [FACT_UNSAVED] = "unsaved",
 };
 
 static char *text_of(const json_t *object, const char *key)
@@ -173,7 +174,8 @@ void training_note(struct training *training, const struct fact *fact)
         training->saves_on_request = fact->saves_on_request;
         training->good_step = fact->step;
         break;
-    case FACT_SAVED: training->good_step = fact->step; break;
+    case FACT_SAVED:
+    case FACT_PRIVATE: training->good_step = fact->step; break;
     case FACT_SAVING: training->is_saving = true; break;
     case FACT_SYNCING: training->syncing_count++; break;
     case FACT_SYNCED: training->syncing_count -= training->syncing_count > 0; break;

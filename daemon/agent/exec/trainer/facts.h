@@ -36,6 +36,8 @@ enum fact_kind {
     FACT_UNIMPORTED,
     FACT_ATTACHED,
     FACT_SKIPPED,
+    FACT_PRIVATE,
+    FACT_UNSAVED,
 };
 
 struct fact {

@@ -67,13 +67,14 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag)
 /* A new adapter needs a capability for one release, because an older agent ignores its name. */
 static const struct adapter_row {
     const char *name;
-    bool is_optional;   /* a job without it resumes through the framework's resume arguments */
-    bool saves_on_time; /* it obeys checkpoint.max_interval */
+    bool is_optional;     /* a job without it resumes through the framework's resume arguments */
+    bool saves_on_time;   /* it obeys checkpoint.max_interval */
+    bool saves_privately; /* see exec/files/private_saves.h */
 } adapters[] = {
-    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", true, true },
-    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", true, false },
-    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", false, false },
-    [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", false, true },
+    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", true, true, true },
+    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", true, false, true },
+    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", false, false, false },
+    [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", false, true, false },
 };
 
 static bool is_modelzoo(const Wafer__Framework *rules)
@@ -132,6 +133,13 @@ bool framework_saves_on_time(const Wafer__Program *program)
     const struct adapter_row *adapter = find_adapter(program);
 
     return adapter && adapter->saves_on_time;
+}
+
+bool framework_saves_privately(const Wafer__Program *program)
+{
+    const struct adapter_row *adapter = find_adapter(program);
+
+    return adapter && adapter->saves_privately;
 }
 
 /* A snapshot sets PYTHONPATH too. */

@@ -35,6 +35,8 @@ const char *framework_adapter(const Wafer__Program *program);
 bool framework_adapts_loops(const Wafer__Program *program);
 /* Whether the program has an adapter that obeys checkpoint.max_interval. */
 bool framework_saves_on_time(const Wafer__Program *program);
+/* Whether it has one that makes private saves by default. */
+bool framework_saves_privately(const Wafer__Program *program);
 /* In program.env. The client sets it to "optional" if only an imported module has a loop. In a
  * start without the adapter, the controller sets it to "omitted", and waferd.resumable() then
  * fails. */
