@@ -15,6 +15,6 @@ EXTRA_DIST += tests/adapters/test_lightning_epochs.py tests/compat/lightning-key
 dist_check_SCRIPTS += tests/adapters/releases.sh tests/adapters/releases_oldest.sh tests/adapters/releases_newest.sh \
   tests/adapters/releases_pypi.sh tests/adapters/loop_frameworks.sh
 dist_check_SCRIPTS += tests/adapters/transformers_private.sh tests/adapters/transformers_private_oldest.sh \
-  tests/adapters/transformers_private_newest.sh
-EXTRA_DIST += tests/adapters/test_transformers_private.py
+  tests/adapters/transformers_private_newest.sh tests/adapters/transformers_private_cuda.sh tests/adapters/trl_private.sh
+EXTRA_DIST += tests/adapters/test_transformers_private.py tests/adapters/test_trl_private.py
 EXTRA_DIST += tests/adapters/test_releases.py tests/adapters/test_loop_frameworks.py

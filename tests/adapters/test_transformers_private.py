@@ -13,7 +13,7 @@ from pathlib import Path
 
 import torch
 import transformers
-from supervisor import Case, crash, main, make_private_save_due, request_save, stop_once_settled
+from supervisor import DEVICE, Case, crash, main, make_private_save_due, request_save, stop_once_settled
 from transformers import EarlyStoppingCallback, Trainer, TrainerCallback, TrainingArguments
 
 torch.set_num_threads(1)
@@ -103,9 +103,17 @@ def preempt():
 
 
 def train(at=None, data=None, kind=Trainer, callbacks=(), resume=None, has_tally=True, **options):
+    if "RANK" not in os.environ:  # the Trainer would use all GPUs
+        os.environ["CUDA_VISIBLE_DEVICES"] = os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(",")[0]
     transformers.set_seed(0)
     usual = {"max_steps": 30, "save_strategy": "no", "logging_steps": 7, "learning_rate": 0.02}
-    quiet = {"use_cpu": True, "report_to": [], "disable_tqdm": True, "per_device_train_batch_size": 4}
+    quiet = {
+        "use_cpu": DEVICE == "cpu",
+        "report_to": [],
+        "disable_tqdm": True,
+        "dataloader_pin_memory": False,
+        "per_device_train_batch_size": 4,
+    }
     arguments, tally = TrainingArguments("out", **{**usual, **quiet, **options}), Tally()
     trainer = kind(
         Model(),
@@ -181,6 +189,7 @@ class Private(Case):
         self.assertEqual(
             job.crash(train, {13: crash}, save_strategy="steps", save_steps=10).field("private", "step"), [10]
         )
+        self.assertEqual(sorted(path.name for path in job.private.glob("*/*/*")), ["complete", "rank-0-level-0.pt"])
         second = job.run(train, save_strategy="steps", save_steps=10, given="checkpoint-10")
         self.assertEqual(second.value, self.plain(train, save_strategy="steps", save_steps=10))
 
@@ -209,6 +218,12 @@ class Private(Case):
     def test_random_augmentation_resumes_exactly(self):
         for workers in 0, 2:
             self.assert_exact(data=lambda: Rows(48, is_noisy=True), dataloader_num_workers=workers)
+
+    def test_mixed_precision_and_a_fused_optimizer_resume_exactly(self):
+        if RELEASE >= (5,):
+            self.assert_exact(optim="adamw_torch_fused", **{"fp16" if DEVICE == "cuda" else "bf16": True})
+        else:
+            self.assert_exact(optim="adafactor")
 
     def test_accumulation_resumes_exactly(self):
         self.assert_exact(gradient_accumulation_steps=2, per_device_train_batch_size=2)
@@ -361,6 +376,31 @@ class Private(Case):
 
         self.job.crash(sampling, "a")
         self.assertIn("gives other batches", self.job.run(sampling, "b", status=1).output)
+
+    def test_a_library_that_repeats_the_finished_batches_gets_no_private_save(self):
+        def script():
+            sys.modules["transformers.trainer"].skip_first_batches = lambda loader, _: loader
+            return train()
+
+        self.job.crash(train, {5: due, 8: crash})
+        self.assertIn("has not skipped", self.job.run(script, status=1).output)
+
+    def test_a_file_that_the_script_has_lost_costs_one_start(self):
+        class Drawing(TrainerCallback):
+            def on_step_end(self, args, state, control, **_):
+                Path(f"out/sample{state.global_step}.bin").touch()
+
+        self.job.crash(train, {9: due, 10: crash}, callbacks=[Drawing])
+        shutil.rmtree(self.job.out)
+        self.assertIn("a file that it wrote is gone", self.job.run(train, callbacks=[Drawing], status=1).output)
+        self.assertEqual(self.job.run(train, callbacks=[Drawing]).value, self.plain(train, callbacks=[Drawing]))
+
+    def test_an_epoch_that_a_callback_ends_early_has_no_later_private_saves(self):
+        class Ending(TrainerCallback):
+            def on_step_end(self, args, state, control, **_):
+                control.should_epoch_stop |= state.global_step == 3
+
+        self.assert_declined("another batch", callbacks=[Ending])
 
     def test_a_damaged_save_gives_way_to_the_one_before_it(self):
         self.job.crash(train, {5: due, 7: due, 9: crash})

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 SUMMARY_BYTES = 96 * 1024
 SUMMARIZED_SAVES = 4
-PRIVATE_SAVES = 12  # another host has only the one of the last backup, which may be ten minutes old
+PRIVATE_SAVES = 4  # a backup may have an older one than its record
 
 
 class Past:

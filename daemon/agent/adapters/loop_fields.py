@@ -113,5 +113,5 @@ def write_attributes(x: Any, values: dict[Any, Any], deleted: list[Any]) -> None
             object.__getattribute__(x, "__dict__")[key] = value
 
 
-def count_hooks(module: Any) -> int:
-    return sum(len(vars(module).get(name, ())) for name in HOOKS)
+def hooks_of(module: Any) -> list[Any]:
+    return [hook for name in HOOKS for hook in vars(module).get(name, {}).values()]

@@ -19,7 +19,7 @@ from . import loop_library as library
 from . import loop_loaders as loaders
 from . import loop_tensors as tensors
 from .loop_digests import address_of, digest, fingerprint, number_for, spread, watch
-from .loop_fields import count_hooks, is_private_text, read_attributes, read_items
+from .loop_fields import hooks_of, is_private_text, read_attributes, read_items
 from .loop_frameworks import OtherModels, has_variables
 from .loop_kinds import SIMPLE_TYPES, Kind, Kinds, derives_from
 
@@ -142,7 +142,7 @@ class Start:
         self.watched = {path: self.watch(self.objects[path], path) for path in self.foreign}
         self.notes = {path: self.note_parts(path) for path in self.foreign}
         self.positions = {path: position_of(self.objects.get(path)) for path in self.iterators}
-        self.hook_counts = {path: count_hooks(self.objects[path]) for path in self.modules}
+        self.hook_counts = {path: self.count_hooks(self.objects[path]) for path in self.modules}
 
     def find(self, path: Path) -> Path:
         """The first path of the object at `path`. Another set-up may have reached it first under another name."""
@@ -318,9 +318,12 @@ class Start:
                     found[path] = []
         return found
 
+    def count_hooks(self, module: Any) -> int:
+        return len(hooks_of(module))
+
     def unsaved(self) -> list[Path]:
         """The iterators, receivers and hooks that may have changed, and cannot be saved."""
-        hooks = [path for path, old in self.hook_counts.items() if count_hooks(self.objects[path]) != old]
+        hooks = [path for path, old in self.hook_counts.items() if self.count_hooks(self.objects[path]) != old]
         moved = [path for path in self.moved() if not loaders.is_resumable(self.objects.get(path))]
         return moved + list(self.receivers) + [(*path, "hooks") for path in hooks]
 

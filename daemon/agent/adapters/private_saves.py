@@ -76,7 +76,7 @@ class PrivateSaves(Writer):
             self.explain_absence(reason)
 
     def begin(self, roots: Roots) -> None:
-        if self.is_on and (self.source or not self.state.problem):
+        if self.is_on and not self.state.problem:
             try:
                 self.state.watch(self.files, lambda: TrainerStart(roots))
                 self.restored_roots = roots.restored

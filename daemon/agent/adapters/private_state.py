@@ -10,12 +10,14 @@ import sys
 import types
 from typing import Any, Iterable, NamedTuple
 
+from .loop_fields import hooks_of
 from .loop_kinds import SIMPLE_TYPES, Kind, Kinds, derives_from
 from .loop_start import ATTRIBUTES, Contents, Path, Start, read
 from .script_state import find_roots
 
 TRAINING_CLASSES = "torch.nn.", "torch.optim.", "torch.utils.data.dataset.", "torch.utils.data.sampler."
 STATELESS = "evaluate.", "datasets.iterable_dataset."  # compute() clears a metric, and a stream follows its epoch
+OBJECTS = Kind.OBJECT, Kind.STATEFUL, Kind.FOREIGN
 CONTAINERS = list, tuple, dict, collections.defaultdict, collections.OrderedDict
 
 
@@ -39,10 +41,10 @@ class TrainerKinds(Kinds):
 
     def of_type(self, cls: type) -> Kind:
         kind = super().of_type(cls)
-        if kind not in (Kind.OBJECT, Kind.STATEFUL, Kind.FOREIGN) or self.is_own(cls.__module__):
-            return kind
-        if derives_from(cls, *self.opened):
+        if kind in (*OBJECTS, Kind.INERT) and derives_from(cls, *self.opened):
             return Kind.OBJECT
+        if kind not in OBJECTS or self.is_own(cls.__module__):
+            return kind
         is_of_library = str(cls.__module__).partition(".")[0] in self.packages
         is_left_out = (is_of_library and not derives_from(cls, *TRAINING_CLASSES)) or derives_from(cls, *STATELESS)
         return Kind.INERT if is_left_out else kind
@@ -61,6 +63,7 @@ class TrainerStart(Start):
     def __init__(self, roots: Roots) -> None:
         kinds, torch = TrainerKinds(roots), sys.modules["torch"]
         self.loaded = {id(each) for each in roots.loaded}
+        self.library = roots.packages
         self.module_fields = vars(torch.nn.Module()).keys()
         modules = [each for each in roots.loaded if isinstance(each, torch.nn.Module)]
         super().__init__({**roots.objects, **find_roots(find_frames(kinds), kinds)}, kinds)
@@ -68,6 +71,12 @@ class TrainerStart(Start):
             tensors = [*(each for each in module.parameters() if each.requires_grad), *module.buffers()]
             self.saved.update(self.paths[id(each)] for each in tensors if id(each) in self.paths)
         self.loaded = set()
+
+    def count_hooks(self, module: Any) -> int:
+        """The library registers its own hooks again when it needs them."""
+        return sum(
+            str(getattr(each, "__module__", "")).partition(".")[0] not in self.library for each in hooks_of(module)
+        )
 
     def open(self, path: Path, x: Any, aspect: str) -> list[tuple[Path, Any]]:
         children = super().open(path, x, aspect)

@@ -17,7 +17,7 @@ from . import facts
 from .call import Call
 from .loop_changes import Capture
 from .loop_kinds import derives_from
-from .loop_level import length_of
+from .loop_level import explain, length_of
 from .loop_start import Unsavable
 from .private_saves import PrivateSaves
 from .private_state import Roots
@@ -26,9 +26,10 @@ from .transformers_data import Position
 from .transformers_extras import find_best
 
 PACKAGES = "transformers", "accelerate"
+STOPPER = "transformers.trainer_callback.EarlyStoppingCallback;"
 OPENED = (
-    *("transformers.trainer.Trainer;", "transformers.trainer_callback.EarlyStoppingCallback;", "transformers.data."),
-    "transformers.trainer_callback.TrainerState;",
+    *(STOPPER, "transformers.trainer.Trainer;", "transformers.trainer_callback.TrainerState;", "transformers.data."),
+    *("transformers.configuration_utils.", "transformers.generation.configuration_utils."),  # an evaluation edits these
 )
 LOADS = "_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler", "_load_callback_state"
 STEP_FIELDS = "_globalstep_last_logged", "_initial_global_step"  # the Trainer takes them from the loaded step
@@ -128,28 +129,39 @@ class TrainerSaves(PrivateSaves):
             "scaler": getattr(trainer.accelerator, "scaler", None),
             "state": trainer.state,
             "trainer": trainer,
+            "config": getattr(trainer.model, "config", None),
+            "generation_config": getattr(trainer.model, "generation_config", None),
             "position": position.saved,
             "sampler": position.sampler(),
             "generator": base.generator,
         }
         callbacks = {f"{type(each).__name__}_{at}": each for at, each in enumerate(trainer.callback_handler.callbacks)}
-        stoppers = [name for name, each in callbacks.items() if derives_from(type(each), OPENED[1])]
+        stoppers = [name for name, each in callbacks.items() if derives_from(type(each), STOPPER)]
         loaded = [trainer.model, optimizer, trainer.lr_scheduler, trainer.state, *map(callbacks.get, stoppers)]
         others = {"model": trainer.model, "dataset": base.dataset, "collator": base.collate_fn, **callbacks}
         return Roots({**others, **restored}, PACKAGES, OPENED, (), loaded * is_loaded, (*restored, *stoppers))
 
     def begin_training(self, loader: Any, is_loaded: bool) -> None:
         """`is_loaded`: the library has loaded one of its own saves."""
-        trainer, obstacle = self.trainer, find_obstacle(self.trainer, loader)
-        if obstacle:
-            self.decline(obstacle)
-        elif self.is_on:
-            self.position, self.length = Position(loader), length_of(loader)
-            self.initial = dataclasses.asdict(trainer.state)
-            self.steps = {name: getattr(trainer, name) for name in STEP_FIELDS if hasattr(trainer, name)}
+        roots = Roots({})
+        try:
+            roots = self.watch_loader(loader, is_loaded and not self.source) if self.is_on else roots
+        except Exception as error:
+            self.position = None
+            self.decline(explain(error))
         if self.saved.get("batch_count"):
             self.resuming[id(loader)] = self
-        self.begin(self.find_roots(self.position, is_loaded and not self.source) if self.position else Roots({}))
+        self.begin(roots)
+
+    def watch_loader(self, loader: Any, is_loaded: bool) -> Roots:
+        """Raises Unsavable."""
+        trainer, obstacle = self.trainer, find_obstacle(self.trainer, loader)
+        if obstacle:
+            raise Unsavable(obstacle)
+        self.position, self.length = Position(loader), length_of(loader)
+        self.initial = dataclasses.asdict(trainer.state)
+        self.steps = {name: getattr(trainer, name) for name in STEP_FIELDS if hasattr(trainer, name)}
+        return self.find_roots(self.position, is_loaded)
 
     def resume(self) -> None:
         self.restore()
@@ -171,6 +183,10 @@ class TrainerSaves(PrivateSaves):
                 self.position.repeat_draw(self.present)
 
         return Resumed(loader, replay)
+
+    def end_step(self) -> None:
+        if self in self.resuming.values():
+            self.give_up("this release of Transformers has not skipped the finished batches", True)
 
     def end(self) -> None:
         self.position = None

@@ -333,6 +333,8 @@ class WaferdCallback(TrainerCallback):
 
     @guarded
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if self.private:
+            self.private.end_step()
         self.call.stepped(state.global_step)
         self.is_within_epoch = bool(state.epoch % 1)
         self.is_due = self.call.is_save_due(state.global_step)
