@@ -18,3 +18,5 @@ dist_check_SCRIPTS += tests/adapters/transformers_private.sh tests/adapters/tran
   tests/adapters/transformers_private_newest.sh tests/adapters/transformers_private_cuda.sh tests/adapters/trl_private.sh
 EXTRA_DIST += tests/adapters/test_transformers_private.py tests/adapters/test_trl_private.py
 EXTRA_DIST += tests/adapters/test_releases.py tests/adapters/test_loop_frameworks.py
+dist_check_SCRIPTS += tests/adapters/save_buffer.sh
+EXTRA_DIST += tests/adapters/test_save_buffer.py

@@ -1,6 +1,8 @@
 """How a plain loop writes its saves, and what they have of its files and of libraries' objects."""
 
+import mmap
 import os
+import resource
 import sys
 import threading
 
@@ -83,6 +85,19 @@ def block_syncs():
     threading.Thread.join = lambda thread: (thread.is_alive() and gate.release(), join(thread))
 
 
+def reclaim_buffers():
+    """The kernel takes a page of each buffer before the thread writes it."""
+    staged_file = sys.modules["waferd_adapters.save_buffer"].StagedFile
+    drain = staged_file.drain
+
+    def reclaim(file):
+        for part, _, _ in file.sealed:
+            part.map.madvise(mmap.MADV_DONTNEED, part.first, mmap.PAGESIZE)
+        drain(file)
+
+    staged_file.drain = reclaim
+
+
 class Saves(LoopCase):
     def sizes(self):
         return [path.stat().st_size for path in sorted(self.job.home.glob("private/waferd-loop/*/step-3/*-0.pt"))]
@@ -100,6 +115,25 @@ class Saves(LoopCase):
         self.assertEqual(self.saves(), ["step-1", "step-3"])
         self.attempt(GROWS, {3: block_syncs, 4: lambda: 1 / 0}, status=1)
         self.assert_exact(self.attempt(GROWS), GROWS, 4)
+
+    def test_a_save_whose_buffer_one_rank_has_lost_is_repeated(self):
+        at = {0: lambda: os.environ["RANK"] == "1" and reclaim_buffers(), 1: lambda: saver().wait()}
+        text = RANKS + GROWS.replace("large += 1", "large += torch.rand(1); time.sleep(0.25)") + END_RANKS
+        attempt = self.attempt("import time" + text, at, variables=RARELY, ranks=2)
+        self.assertEqual((attempt.field("saved", "step"), attempt.warnings), ([2, 6], ""))
+
+    def test_a_save_before_a_stop_has_no_buffer(self):
+        self.attempt(GROWS, {1: lambda: (saver().wait(), reclaim_buffers()), 2: preempt}, variables=RARELY)
+        self.assertEqual(self.saves(), ["step-1", "step-3"])
+
+    def test_the_training_goes_on_if_the_disk_fills_during_a_write(self):
+        def set_limit(size):
+            return lambda: (saver().wait(), resource.setrlimit(resource.RLIMIT_FSIZE, (size, -1)))
+
+        attempt = self.attempt(GROWS, {2: set_limit(1 << 20), 4: set_limit(-1)})
+        self.assertEqual(attempt.field("saved", "step"), [1, 2, 5, 6])
+        self.assertRegex(attempt.warnings, r"^the loop goes on .* could not be written \(File too large\)$")
+        self.assert_exact(attempt, GROWS, 0)
 
     def test_a_failed_sync_of_one_rank_is_no_save(self):
         def fail():

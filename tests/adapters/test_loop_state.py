@@ -34,6 +34,8 @@ class Box:
 """
 MANY = f"rows = [Box(n=n, parts=[n]) for n in range({LONG + 1})]"
 TOKEN = "token = 'secret-' + str(12345678)"
+FLAGS = dict.fromkeys(("has_inner", "has_inner_save", "is_requested", "is_answered", "has_ranks"), False)
+MOMENT = Moment(5, 100, Work(0.01, 1), Work(1, 4), Cost(0.1), 9999, is_outermost=True, may_save=True, **FLAGS)
 
 EXACT = {
     "a number": ("best = 9", "best -= 1", "best"),
@@ -433,8 +435,6 @@ class Source(Case):
             self.assertEqual(default_interval(*cost), expected, cost)
 
     def test_the_decision_after_an_item(self):
-        flags = {"has_inner_save": False, "is_requested": False, "is_answered": False, "has_ranks": False}
-        usual = Moment(5, 100, Work(0.01, 1), Work(1, 4), Cost(0.1), 9999, is_outermost=True, may_save=True, **flags)
         rows = [
             ({}, (False, False, 6)),
             ({"cost": Cost()}, (True, False, 6)),
@@ -454,7 +454,13 @@ class Source(Case):
             ({"has_ranks": True, "length": None}, (False, False, 30)),
         ]
         for fields, expected in rows:
-            self.assertEqual(decide(Schedule(), usual._replace(**fields)), expected, fields)
+            self.assertEqual(decide(Schedule(), MOMENT._replace(**fields)), expected, fields)
+
+    def test_only_a_save_that_can_be_repeated_soon_has_a_buffer(self):
+        self.assertTrue(MOMENT._replace(item=Work(59, 1)).may_buffer())
+        rows = {"is_requested": True, "left_seconds": 0.1, "length": 5, "has_inner": True, "item": Work(60, 1)}
+        for name, value in rows.items():
+            self.assertFalse(MOMENT._replace(**{name: value}).may_buffer(), name)
 
     def test_the_last_chance_before_a_stop(self):
         for left, expected in (float("inf"), False), (26, False), (24, True), (-1, True), (-11, False):

@@ -24,6 +24,7 @@ import sys
 from typing import IO, Any, Callable, NamedTuple
 
 from .loop_checksums import CHUNK_BYTES, bytes_of, sum_tensor
+from .save_buffer import StagedFile
 
 FORMAT = 2
 HEADER = (
@@ -49,7 +50,7 @@ class FileBytes(NamedTuple):
     path: str
     size: int
 
-    def write(self, target: IO[bytes]) -> None:
+    def write(self, target: StagedFile) -> None:
         with open(self.path, "rb") as source:
             for at in range(0, self.size, COPY_BYTES):
                 target.write(source.read(min(COPY_BYTES, self.size - at)))
@@ -111,15 +112,24 @@ class Archive:
         offsets = {key: offset for key, _, offset in theirs}
         self.borrowed = {at: Place(rank, offsets[key], len(self.blocks[at])) for key, at, _ in own if key in offsets}
 
-    def write(self, file: IO[bytes]) -> None:
-        """A block on a device passes through one small buffer on the host."""
+    def write(self, file: StagedFile) -> None:
+        """PyTorch copies a block to the file's buffer, with the training's threads or straight from its device.
+
+        Without room there, a block on a device passes through one small tensor on the host.
+        """
         torch, blocks = sys.modules["torch"], self.own_blocks()
         largest = max((len(block) for block in blocks if not block.is_cpu), default=0)
-        buffer = torch.empty(min(largest, CHUNK_BYTES), dtype=torch.uint8, device="cpu")
-        file.write(HEADER + (FIRST_OFFSET + self.size() - self.pickle.tell()).to_bytes(8, "little"))
-        for block in filter(len, blocks):
-            for chunk in block.split(CHUNK_BYTES):
-                file.write(bytes_of(chunk if chunk.is_cpu else buffer[: len(chunk)].copy_(chunk)))
+        on_host = torch.empty(min(largest, CHUNK_BYTES), dtype=torch.uint8, device="cpu")
+        file.expect(self.size())
+        file.write(HEADER + (FIRST_OFFSET + file.expected_size - self.pickle.tell()).to_bytes(8, "little"))
+        for block in blocks:
+            done, size = 0, block.numel()
+            for piece in file.reserve(size):
+                source = block if len(piece) == size else block[done : done + len(piece)]
+                torch.frombuffer(piece, dtype=torch.uint8).copy_(source)
+                done += len(piece)
+            for chunk in block[done:].split(CHUNK_BYTES) if done < size else ():
+                file.write(bytes_of(chunk if chunk.is_cpu else on_host[: len(chunk)].copy_(chunk)))
         for copy in self.copies:
             copy.write(file)
         pickle.dump(list(map(tuple, self.places())), file, 4)

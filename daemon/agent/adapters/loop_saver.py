@@ -35,12 +35,13 @@ class Saver(Writer):
         self.identity = {"origin": ORIGIN, "arguments": arguments}
         self.call_lock = threading.RLock()  # the training and the completion both use `call`
 
-    def save(self, step: int, is_exhausted: bool, fields: dict[str, Any]) -> bool:
+    def save(self, step: int, is_exhausted: bool, fields: dict[str, Any], may_buffer: bool) -> bool:
         """Save the innermost loop, with `fields`. Returns whether all ranks have written their files."""
         level, depth = self.levels[-1], len(self.levels)
         is_at_end = is_exhausted or level.done == level.length
         topic = self.agreement.topic("exhausted-check" if is_exhausted else "check")
         draft = Draft(self.saves.path(step), step, topic, is_at_end and depth == 1, {"levels": depth, "origin": ORIGIN})
+        draft.may_buffer = may_buffer
         if not self.write(draft, lambda: self.capture(is_exhausted, is_at_end, {**fields, "step": step})):
             return False
         for at, each in enumerate(self.levels):
@@ -92,7 +93,7 @@ class Saver(Writer):
             if is_outer and level.done:
                 link(level.file, path)
             else:
-                draft.files.append(saves.create(path))
+                draft.files.append(saves.create(path, draft.may_buffer))
                 (Archive({**level.capture_start(), **self.identity}) if is_outer else archive).write(draft.files[-1])
 
     def report(self, draft: Draft, is_sound: bool) -> bool:

@@ -16,10 +16,11 @@ import glob
 import json
 import os
 import shutil
-from typing import IO, Any
+from typing import Any
 
 from . import facts
 from . import loop_archive as archive
+from .save_buffer import StagedFile
 
 HOME = os.path.join(facts.CHECKPOINT_ROOT, "waferd-loop")
 DRAFT = ".tmp"
@@ -44,12 +45,13 @@ def set_running(is_running: bool) -> None:
         (touch if is_running else remove)(os.path.join(HOME, "running"))
 
 
-def create(path: str) -> IO[bytes]:
-    """The file gets its name from Saves.sync()."""
-    return open(path + DRAFT, "wb")
+def create(path: str, may_buffer: bool = True) -> StagedFile:
+    """The file gets its bytes and its name from Saves.sync(). Buffer only a save that can be repeated soon."""
+    return StagedFile(path + DRAFT, may_buffer)
 
 
-def discard(files: list[IO[bytes]]) -> None:
+def discard(files: list[StagedFile]) -> None:
+    """Call this after any outcome."""
     for file in files:
         with contextlib.suppress(OSError):  # the disk is full
             file.close()
@@ -106,15 +108,15 @@ class Saves:
         self.delete(save)
         os.makedirs(save, exist_ok=True)
 
-    def sync(self, save: str, drafts: list[IO[bytes]]) -> None:
-        """`drafts` are from create(). The copies of the script's files are synced too."""
+    def sync(self, save: str, drafts: list[StagedFile]) -> None:
+        """`drafts` are from create(). The copies of the script's files are synced too. Raises as drain() does."""
+        for file in drafts:
+            file.drain()
+            file.close()
+            os.replace(file.name, file.name[: -len(DRAFT)])
         for path in glob.glob(os.path.join(glob.escape(save), self.copy_prefix() + "*")):
             with open(path, "rb") as copy:
                 os.fsync(copy.fileno())
-        for file in drafts:
-            os.fsync(file.fileno())
-            file.close()
-            os.replace(file.name, file.name[: -len(DRAFT)])
 
     def read(self, save: str, level: int) -> dict[str, Any]:
         return archive.read(self.level_file(save, level), lambda rank: self.level_file(save, level, rank))

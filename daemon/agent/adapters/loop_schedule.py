@@ -25,7 +25,7 @@ def default_interval(pause_seconds: float, write_seconds: float, host_bytes: int
 
 
 class Cost(NamedTuple):
-    """Of the last save. Each is 0 before an attempt's first save."""
+    """Of the last save. Each is 0 before an attempt's first save, and after a save whose buffer was reclaimed."""
 
     pause_seconds: float = 0  # how long it stopped the training
     write_seconds: float = 0  # how long it then took in the background
@@ -78,11 +78,20 @@ class Moment(NamedTuple):
     cost: Cost
     left_seconds: float  # until a known stop
     is_outermost: bool
-    has_inner_save: bool  # an inner loop has saved during this iteration
+    has_inner: bool  # an inner loop has run during this iteration ...
+    has_inner_save: bool  # ... and has saved
     is_requested: bool  # the supervisor asks for a save before a stop ...
     is_answered: bool  # ... and the loop has answered that request
     may_save: bool
     has_ranks: bool
+
+    def is_stop_near(self) -> bool:
+        return is_last_chance(self.left_seconds, self.item, self.cost.pause_seconds + self.cost.write_seconds)
+
+    def may_buffer(self) -> bool:
+        """Whether a save could be repeated soon, if its buffer were reclaimed. Inner saves need their outer one."""
+        is_final = self.is_requested or self.is_stop_near() or self.done == self.length
+        return not (is_final or self.has_inner or self.item.seconds >= DEFAULT_SECONDS)
 
 
 class Decision(NamedTuple):
@@ -95,8 +104,7 @@ def decide(schedule: Schedule, moment: Moment) -> Decision:
     """Rank 0 calls this after an iteration. An inner loop's last iteration is saved with the outer iteration."""
     item, cost, is_last = moment.item, moment.cost, moment.done == moment.length
     is_forced = not cost.pause_seconds or moment.has_inner_save or moment.is_requested
-    is_stop_near = is_last_chance(moment.left_seconds, item, cost.pause_seconds + cost.write_seconds)
-    is_due = is_stop_near or schedule.is_due(moment.unsaved, item, cost)
+    is_due = moment.is_stop_near() or schedule.is_due(moment.unsaved, item, cost)
     is_wanted = moment.is_outermost if is_last else (is_forced or is_due) and not moment.is_answered
     stride = schedule.items_to_next_check(Work(0, 0) if is_wanted else moment.unsaved, item) if moment.has_ranks else 1
     next_check = min(moment.done + stride, moment.length) if moment.length and not is_last else moment.done + stride

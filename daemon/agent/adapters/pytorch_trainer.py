@@ -29,10 +29,11 @@ from .loop_ranks import Agreement, find_ranks
 from .loop_resume import Resume
 from .loop_saver import Saver
 from .loop_saves import ORIGIN
-from .loop_schedule import Cost, Moment, Work, decide, read_schedule
+from .loop_schedule import Cost, Decision, Moment, Work, decide, read_schedule
 from .loop_source import without_time
 from .loop_start import Unsavable
 from .ranks import Ranks
+from .save_buffer import buffer
 
 FIRST_STEP_SECONDS = 3  # from a requested save to the optimizer step that a restart is compared with
 QUIET_SECONDS = 0.0002  # between two looks for a request, which would slow down a very fast loop
@@ -101,6 +102,7 @@ class Training:
     def stop_saving(self) -> None:
         self.agreement.release()
         self.saver.wait()
+        buffer.release()
         saves.set_running(False)
 
     # ---- the start ----
@@ -207,6 +209,7 @@ class Training:
     def observe(self, level: Level, is_exhausted: bool) -> Moment:
         """Rank 0 reads the clock and the supervisor's request after an iteration."""
         now = self.checked_at = time.monotonic()
+        saver = self.saver
         item = Work(now - level.item_began_at, self.step - level.item_began_step)
         is_requested = facts.is_save_requested()
         self.is_answered &= is_requested
@@ -222,9 +225,10 @@ class Training:
             length=level.done if is_exhausted else level.length,
             item=item,
             unsaved=Work(now - self.saved_at, self.step - self.saved_step),
-            cost=Cost(self.save_seconds, self.saver.completion_seconds, self.saver.host_bytes),
+            cost=Cost() if saver.is_reclaimed else Cost(self.save_seconds, saver.completion_seconds, saver.host_bytes),
             left_seconds=self.stop_time - time.time(),
             is_outermost=level is self.levels[0],
+            has_inner=level.has_inner,
             has_inner_save=level.has_inner_save,
             is_requested=is_requested,
             is_answered=self.is_answered,
@@ -234,10 +238,12 @@ class Training:
 
     def consider_save(self, level: Level, is_exhausted: bool) -> bool:
         level.done += is_exhausted  # for a topic of its own
-        if self.ranks.rank:
-            agreed = self.agreement.hear(level)
+        moment = None if self.ranks.rank else self.observe(level, is_exhausted)
+        agreed: tuple[Decision, int] | None
+        if moment:
+            agreed = self.agreement.announce(level, decide(self.schedule, moment), self.step)
         else:
-            agreed = self.agreement.announce(level, decide(self.schedule, self.observe(level, is_exhausted)), self.step)
+            agreed = self.agreement.hear(level)
         level.done -= is_exhausted
         if not agreed:
             level.next_check = sys.maxsize
@@ -246,7 +252,7 @@ class Training:
         level.next_check = decision.next_check
         if decision.stops and decision.saves:
             facts.report("saving")
-        has_saved = decision.saves and self.save(is_exhausted)
+        has_saved = decision.saves and self.save(is_exhausted, moment)
         stops = decision.stops or (has_saved and not self.ranks.store and facts.is_save_requested())
         if has_saved and stops and self.saver.wait():
             self.answer()
@@ -254,14 +260,17 @@ class Training:
             self.decline()
         return has_saved
 
-    def save(self, is_exhausted: bool) -> bool:
-        began, fields = time.monotonic(), {"steps_per_item": self.steps_per_item, "has_warning": self.had_warning}
+    def save(self, is_exhausted: bool, moment: Moment | None) -> bool:
+        """Only rank 0 has a `moment`."""
+        began, fields = buffer.clock(), {"steps_per_item": self.steps_per_item, "has_warning": self.had_warning}
+        topic = self.agreement.topic("buffer")
+        may_buffer = not is_exhausted and self.ranks.broadcast(topic, lambda: moment and moment.may_buffer())
         with self.call.writing():
-            is_written = self.saver.save(self.step, is_exhausted, fields)
+            is_written = self.saver.save(self.step, is_exhausted, fields, may_buffer)
         if is_written:
             self.unchecked, self.is_resumed = self.saves.path(self.step), False
         self.saved_step, self.saved_at = self.step, time.monotonic()
-        self.save_seconds = self.saved_at - began
+        self.save_seconds = buffer.clock() - began
         return is_written
 
     # ---- the first step after a save, and the stop ----

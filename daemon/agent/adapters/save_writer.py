@@ -1,7 +1,8 @@
 """Writes the saves of one rank, for a loop and for the private saves of a trainer.
 
-The training waits until a save has been copied. A thread then *completes* the save: it syncs the files, agrees with
-the other ranks, reports the save and deletes the older ones. The next save, a stop and the call's end wait for that.
+The training waits until a save has been copied. A thread then *completes* the save: it writes the buffer of
+save_buffer.py, syncs the files, agrees with the other ranks, reports the save and deletes the older ones.
+The next save, a stop and the call's end wait for that. A small save is completed at once, which takes milliseconds.
 """
 
 from __future__ import annotations
@@ -19,8 +20,9 @@ from .loop_files import Files
 from .loop_level import explain, say
 from .loop_ranks import Agreement
 from .loop_start import Unsavable
+from .save_buffer import SMALL_BYTES, Reclaimed, StagedFile
 
-SMALL_BYTES = 1 << 20  # the training waits for the completion of a smaller save, which takes milliseconds
+RECLAIMED = "Linux has reclaimed its buffer"
 
 
 class Draft:
@@ -29,18 +31,21 @@ class Draft:
     def __init__(self, path: str, step: int, topic: str, is_last: bool, fields: dict[str, Any]) -> None:
         self.path, self.step, self.topic, self.is_last, self.fields = path, step, topic, is_last, fields
         self.problem = ""  # why it has failed
-        self.files: list[Any] = []  # written and still open, because NFS syncs a file when it is closed
+        self.may_buffer = False  # only a save that can be repeated soon
+        self.files: list[StagedFile] = []  # written and still open, because NFS syncs a file when it is closed
         self.older: list[str] = []  # the saves on the disk when it began
 
     def attempt(self, function: Callable[..., Any], *words: Any) -> Any:
         """After a problem, a rank skips the remaining work but still takes part in each agreement."""
         try:
             return None if self.problem else function(*words)
+        except Reclaimed:
+            self.problem = RECLAIMED
         except Exception as error:
             self.problem = explain(error)
             if isinstance(error, OSError) and error.errno:
                 self.problem = f"its files could not be written ({os.strerror(error.errno)})"
-            return None
+        return None
 
 
 class Writer(abc.ABC):
@@ -49,6 +54,7 @@ class Writer(abc.ABC):
         self.kept: list[str] = []  # the last two complete saves
         self.thread: threading.Thread | None = None
         self.is_complete = False  # whether the last save is complete
+        self.is_reclaimed = False  # a rank has lost the buffer of the last save, so the next one is due
         self.completion_seconds = 0.0  # the duration of the last completion in a thread
         self.host_bytes = 0  # the size of the last save on this host
 
@@ -83,7 +89,7 @@ class Writer(abc.ABC):
         """All ranks must call this. Returns whether all of them have written their files."""
         self.wait()
         agreement = self.agreement
-        draft.older, self.is_complete = self.saves.find_all(), False
+        draft.older, self.is_complete, self.is_reclaimed = self.saves.find_all(), False, False
         size = self.write_contents(draft, capture)
         draft.problem = agreement.worst(f"{draft.topic}/written", draft.problem)
         is_sound = not draft.problem and self.check_weights()
@@ -162,6 +168,9 @@ class Writer(abc.ABC):
         is_hurried = draft.is_last or facts.is_save_requested()
         spare = {each for each in draft.older if is_hurried or not facts.is_read_by_backup(each)}
         self.saves.delete_whole({*spare, draft.path} - set(self.kept))
-        self.on_completion(draft, problem, is_saved)
+        self.is_reclaimed = problem == RECLAIMED
+        if self.is_reclaimed:
+            say(f"the save of step {draft.step} is lost, because {problem}; the next one follows at once")
+        self.on_completion(draft, "" if self.is_reclaimed else problem, is_saved)
         self.is_complete = is_saved
         return is_saved

@@ -1,0 +1,178 @@
+"""Holds the bytes of a save in memory until a thread writes them, so that the training waits for only one copy.
+
+The kernel may *reclaim* the buffer at any time, even before it is written (MADV_FREE). It does so before it kills a
+process, so the buffer cannot push a job over its memory limit. The save is then lost, and this process uses no buffer
+again. The bytes for which the buffer has no room go to the file at once, which takes about two copies.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import errno
+import mmap
+import os
+import time
+import weakref
+from typing import Any, Iterator
+
+from .memory_limits import find_spare_bytes
+
+SMALL_BYTES = 1 << 20  # a smaller file needs no buffer
+PART_BYTES = 8 << 20
+HUGE_PAGE_BYTES = 2 << 20
+MADV_FREE, MADV_HUGEPAGE, MADV_WIPEONFORK = 8, 14, 18  # not every build of Python has these names
+MARKS = b"\1" * (PART_BYTES // mmap.PAGESIZE)
+
+
+class Reclaimed(OSError):
+    """The save is lost. The next one uses no buffer, so the caller should repeat it soon."""
+
+
+class Part:
+    """A piece of the buffer. The kernel may reclaim each page of a *sealed* part until that page is written again.
+
+    A reclaimed page reads as zeros. seal() therefore replaces the first byte of each page by a mark.
+    """
+
+    def __init__(self) -> None:
+        self.map = mmap.mmap(-1, PART_BYTES + HUGE_PAGE_BYTES, mmap.MAP_PRIVATE)
+        self.map.madvise(MADV_FREE)  # this fails if the kernel cannot reclaim it, as after mlockall()
+        self.map.madvise(MADV_WIPEONFORK)  # a loader's worker would keep a copy of each page
+        with contextlib.suppress(OSError):
+            self.map.madvise(MADV_HUGEPAGE)
+        self.first = -ctypes.addressof(ctypes.c_char.from_buffer(self.map)) % HUGE_PAGE_BYTES
+        self.bytes = memoryview(self.map)[self.first : self.first + PART_BYTES]
+        self.hidden = b""  # the bytes that the marks have replaced
+        self.map[self.of_each_page(0)] = MARKS  # allocates the pages
+
+    def of_each_page(self, offset: int) -> slice:
+        return slice(self.first + offset, self.first + PART_BYTES, mmap.PAGESIZE)
+
+    def seal(self) -> None:
+        self.hidden, self.map[self.of_each_page(0)] = self.map[self.of_each_page(0)], MARKS
+        self.map.madvise(MADV_FREE)
+
+    def seems_intact(self) -> bool:
+        """Whether a reuse needs no new memory. It reads only a few marks."""
+        return all(self.bytes[:: HUGE_PAGE_BYTES // 8])
+
+    def unseal(self) -> bool:
+        """Returns whether the part is intact. The marks are read after a write has secured each page."""
+        self.map[self.of_each_page(1)] = self.map[self.of_each_page(1)]
+        is_intact = self.map[self.of_each_page(0)] == MARKS
+        self.map[self.of_each_page(0)] = self.hidden
+        return is_intact
+
+
+class Buffer:
+    """The parts of this process. A later save reuses them, because the first use of a page costs another copy."""
+
+    def __init__(self) -> None:
+        self.parts: weakref.WeakSet[Part] = weakref.WeakSet()
+        self.idle: list[Part] = []  # sealed
+        self.has_lost_save = False
+        self.most_parts, self.growth_seconds = 0, 0.0
+
+    def clock(self) -> float:
+        """Times a pause for the schedule. It stands still while the buffer grows, because later saves do not wait."""
+        return time.monotonic() - self.growth_seconds
+
+    def take(self, file_bytes: int) -> Part | None:
+        """The buffer grows only while twice the file's size stays spare. The ranks of a host thus share the memory.
+
+        With less, the page cache of the write would displace the buffer.
+        """
+        with contextlib.suppress(IndexError):
+            while not self.has_lost_save:
+                part = self.idle.pop()
+                if part.seems_intact():
+                    return part
+        began = time.monotonic()
+        if self.has_lost_save or find_spare_bytes() < 2 * max(file_bytes, PART_BYTES):
+            return None
+        try:
+            part = Part()
+        except OSError:
+            return None
+        self.parts.add(part)
+        if len(self.parts) > self.most_parts:
+            self.most_parts, self.growth_seconds = len(self.parts), self.growth_seconds + time.monotonic() - began
+        return part
+
+    def release(self) -> None:
+        """Call it after a training's last save. An idle part counts in the process's resident size."""
+        self.idle.clear()
+
+
+buffer = Buffer()
+
+
+class StagedFile:
+    """A new file. The training calls expect(), write() and flush(). Any thread then calls drain() and close()."""
+
+    def __init__(self, name: str, may_buffer: bool = True) -> None:
+        self.name, self.file, self.may_buffer = name, open(name, "wb"), may_buffer
+        self.size = self.expected_size = 0
+        self.sealed: list[tuple[Part, int, int]] = []  # each with its offset in the file, and its size
+        self.part: Part | None = None  # is being filled
+        self.part_size = 0
+
+    def expect(self, size: int) -> None:
+        """The approximate size of the whole file. Without it, the file has no buffer."""
+        self.expected_size = size
+
+    def reserve(self, size: int) -> Iterator[memoryview]:
+        """Memory for the next `size` bytes, which the caller fills piece by piece. write() takes any that remain."""
+        while size and (self.part or self.begin_part()):
+            assert self.part
+            count = min(size, PART_BYTES - self.part_size)
+            yield self.part.bytes[self.part_size : self.part_size + count]
+            size, self.part_size, self.size = size - count, self.part_size + count, self.size + count
+            if self.part_size == PART_BYTES:
+                self.end_part()
+
+    def write(self, data: Any) -> None:
+        rest = memoryview(data).cast("B")
+        for piece in self.reserve(len(rest)):
+            piece[:], rest = rest[: len(piece)], rest[len(piece) :]
+        self.size += self.file.write(rest)
+
+    def begin_part(self) -> bool:
+        if self.may_buffer and self.expected_size >= SMALL_BYTES:
+            self.part, self.part_size = buffer.take(self.expected_size), 0
+            self.may_buffer = self.part is not None
+        return self.part is not None
+
+    def end_part(self) -> None:
+        if self.part:
+            self.part.seal()
+            self.sealed.append((self.part, self.size - self.part_size, self.part_size))
+            self.part = None
+            self.file.seek(self.size)
+
+    def flush(self) -> None:
+        self.end_part()
+        self.file.flush()
+
+    def drain(self) -> None:
+        """Write the buffered bytes, and sync the file. Raises OSError, which may be Reclaimed."""
+        self.flush()
+        for part, offset, size in self.sealed:
+            try:
+                if not part.unseal():
+                    buffer.has_lost_save = True
+                    raise Reclaimed(errno.ENOMEM, os.strerror(errno.ENOMEM))
+                self.file.seek(offset)
+                self.file.write(part.bytes[:size])
+            finally:
+                part.seal()
+        self.file.flush()
+        os.fsync(self.file.fileno())
+
+    def close(self) -> None:
+        buffer.idle += [part for part, _, _ in self.sealed]
+        self.sealed, self.part = [], None
+        if buffer.has_lost_save:
+            buffer.release()
+        self.file.close()
