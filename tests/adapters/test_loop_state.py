@@ -5,6 +5,7 @@ of two attempts. The expression must have the same value after both.
 """
 
 import contextlib
+import importlib
 import os
 import pickle
 import random
@@ -21,7 +22,7 @@ from adapters import loop_changes as changes  # noqa: E402
 from adapters.loop_fields import read_items  # noqa: E402
 from adapters.loop_files import Namer, path_for  # noqa: E402
 from adapters.loop_handles import Handles  # noqa: E402
-from adapters.loop_kinds import Kinds  # noqa: E402
+from adapters.loop_kinds import Kinds, is_project_module  # noqa: E402
 from adapters.loop_schedule import Cost, Moment, Schedule, Work, decide, default_interval, is_last_chance  # noqa: E402
 from adapters.loop_source import Statement, place_of, without_time  # noqa: E402
 from adapters.loop_start import LONG, Start, Unsavable, list_names  # noqa: E402
@@ -409,6 +410,27 @@ class Source(Case):
             self.assertEqual(without_time(f"runs/{stamp} --fold 3 --rate 0.001"), "runs/ --fold 3 --rate 0.001")
         for text in "--rate 0.00012345678", "--steps 10000000", "--seed 12345678", "--sizes 1024-2048", "2026-01-31":
             self.assertEqual(without_time(text), text)
+
+    def test_a_module_is_installed_if_a_record_lists_it(self):
+        def run():
+            for name in "plots/__init__", "plots/axes/lines", "plots/mine", "single", "late", "project/net":
+                write(f"{name}.py", "")
+            write("plots-1.dist-info/RECORD", 'plots/__init__.py,sha256=a,0\n\n"plots/axes/lines.py",,\nsingle.py,,\n')
+            write("project-1.dist-info/RECORD", "__editable__.project-1.pth,,\n")
+            write("project.egg-info/SOURCES.txt", "project/net.py\n")
+            sys.path.append(str(self.directory))
+            names = "plots", "plots.axes.lines", "plots.mine", "single", "late", "project.net", "json"
+            sys.modules["alias"] = list(map(importlib.import_module, names))[1]
+            before = list(filter(is_project_module, [*names, "alias"]))
+            write("late-1.dist-info/RECORD", "late.py,,\n")
+            os.utime(self.directory, (1, 1))  # its clock may be coarse
+            return before, is_project_module("late")
+
+        def write(name, text):
+            (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.directory / name).write_text(text)
+
+        self.assertEqual(self.plain(run), [["plots.mine", "late", "project.net"], False])
 
     def test_the_schedule(self):
         # The job's keys, the unsaved seconds and steps, the same of the last item, the seconds of a save.

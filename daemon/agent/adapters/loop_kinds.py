@@ -1,4 +1,4 @@
-"""Sorts the objects that a loop can reach into kinds. Pure.
+"""Sorts the objects that a loop can reach into kinds. Pure, except for is_project_module().
 
 It imports no library, and knows their classes by name. An object's kind decides how its changes are found and saved.
 """
@@ -12,6 +12,8 @@ import os
 import sys
 import types
 from typing import Any, Callable
+
+from .distributions import is_installed
 
 
 class Kind(enum.Enum):
@@ -78,10 +80,11 @@ def is_project_module(name: str) -> bool:
         return True
     module = sys.modules.get(name)
     is_module = issubclass(type(module), types.ModuleType) and name.partition(".")[0] not in NEVER_OWN
-    path = object.__getattribute__(module, "__dict__").get("__file__") if is_module else None
-    if not isinstance(path, str) or not path.endswith(".py") or "-packages/" in path:
+    fields = object.__getattribute__(module, "__dict__") if is_module else {}
+    path = fields.get("__file__")
+    if not isinstance(path, str) or not path.endswith(".py") or not os.path.dirname(path):
         return False
-    return os.path.dirname(path) != "" and not path.startswith(os.path.dirname(os.__file__) + "/")
+    return not is_installed(getattr(fields.get("__spec__"), "name", name), path)  # `name` may be an alias
 
 
 class Kinds:
