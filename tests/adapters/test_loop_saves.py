@@ -189,6 +189,31 @@ class Saves(LoopCase):
         self.attempt(text, {6: preempt})
         self.assert_exact(self.attempt(text), text, 7)
 
+    def test_a_tensor_keeps_its_layout_flags_and_attributes(self):
+        def run():
+            from waferd_adapters import loop_archive, save_buffer
+
+            base, marked = torch.arange(600_000.0).view(2, -1), torch.ones(2)
+            marked.note = "kept"
+            views = base, base.t()[3:], base[1].view(torch.int32), base[:, :1].expand(2, 3), torch._neg_view(base)
+            others = torch.ones(2, requires_grad=True), torch.empty(0), torch.tensor([1j]).conj(), base.bfloat16()
+            tensors = [*views, *others, marked, torch.eye(2).to_sparse(), torch.nn.Parameter(torch.ones(2))]
+            file = save_buffer.StagedFile("archive")
+            loop_archive.Archive({"tensors": tensors}).write(file)
+            self.assertEqual(len(file.sealed), 1)
+            file.drain()
+            found = loop_archive.read("archive", str)["tensors"]
+            for old, new in zip(tensors, found):
+                torch.testing.assert_close(new, old, rtol=0, atol=0, check_stride=True)
+                self.assertEqual((type(new), new.requires_grad, vars(new)), (type(old), old.requires_grad, vars(old)))
+            self.assertEqual(len({each.untyped_storage().data_ptr() for each in found[: len(views)]}), 1)
+
+        self.job.run(run)
+
+    def test_a_save_leaves_the_garbage_collector_as_it_was(self):
+        text = f"import gc; result = []\n{EPOCHS}    result.append(gc.isenabled()); epoch == 2 and gc.disable()\n"
+        self.assertEqual(self.attempt(text).value["result"], [True] * 3 + [False] * 3)
+
     def test_an_older_release_reads_the_format_and_a_truncated_file_is_refused(self):
         self.attempt(EPOCHS, {3: crash})
         path = next(self.job.home.glob("private/waferd-loop/*/step-3/*.pt"))

@@ -21,9 +21,12 @@ import mmap
 import os
 import pickle
 import sys
+import types
 from typing import IO, Any, Callable, NamedTuple
 
 from .loop_checksums import CHUNK_BYTES, bytes_of, sum_tensor
+from .loop_kinds import SIMPLE_TYPES
+from .loop_tensors import is_dense
 from .save_buffer import StagedFile
 
 FORMAT = 2
@@ -34,6 +37,8 @@ HEADER = (
 FIRST_OFFSET = len(HEADER) + 8
 COPY_BYTES = 1 << 20
 SHARED_BYTES = 64 << 10  # a smaller block is not worth a checksum
+BUILT_IN_TYPES = SIMPLE_TYPES | {tuple, list, dict, set, types.FunctionType}
+USUAL_DTYPES = "float32", "float16", "bfloat16", "float64", "int64", "int32", "int8", "uint8", "bool"
 
 
 class Place(NamedTuple):
@@ -58,25 +63,50 @@ class FileBytes(NamedTuple):
                 raise EOFError(f"{self.path} was shortened during the save")
 
 
+class Storage(NamedTuple):
+    """Stands for a TypedStorage, which takes longer to create."""
+
+    untyped: Any
+    dtype: Any
+
+
 class Pickler(pickle.Pickler):
     """Collects each storage once, as a tensor of bytes."""
 
     def __init__(self, file: IO[bytes], blocks: list[Any], copies: list[FileBytes]) -> None:
         super().__init__(file, 4)
-        self.blocks, self.copies = blocks, copies
+        self.blocks, self.copies, self.torch = blocks, copies, sys.modules["torch"]
         self.numbers: dict[int, int] = {}
+        self.usual_dtypes = {getattr(self.torch, name) for name in USUAL_DTYPES}
 
     def persistent_id(self, x: Any) -> Any:
-        torch = sys.modules["torch"]
+        """Pickle calls this for each object, also for each number."""
+        if type(x) in BUILT_IN_TYPES:
+            return None
+        torch = self.torch
+        if type(x) is Storage:
+            return self.describe(*x)
         if type(x) is FileBytes:
             self.copies.append(x)
             return sum(each.size for each in self.copies[:-1]), x.size
-        if not isinstance(x, (torch.UntypedStorage, torch.storage.TypedStorage)):
-            return None
-        storage, dtype = (x, torch.uint8) if isinstance(x, torch.UntypedStorage) else (x._untyped_storage, x.dtype)
-        if self.numbers.setdefault(storage._cdata, len(self.blocks)) == len(self.blocks):
-            self.blocks.append(torch.empty(0, dtype=torch.uint8, device=storage.device).set_(storage))
-        return self.numbers[storage._cdata], dtype
+        if isinstance(x, torch.UntypedStorage):
+            return self.describe(x, torch.uint8)
+        return self.describe(x._untyped_storage, x.dtype) if isinstance(x, torch.storage.TypedStorage) else None
+
+    def describe(self, storage: Any, dtype: Any) -> tuple[int, Any]:
+        number = self.numbers.setdefault(storage._cdata, len(self.blocks))
+        if number == len(self.blocks):
+            self.blocks.append(self.torch.empty(0, dtype=self.torch.uint8, device=storage.device).set_(storage))
+        return number, dtype
+
+    def reducer_override(self, x: Any) -> Any:
+        """For an ordinary tensor, this gives what Tensor.__reduce_ex__() does, in a third of the time."""
+        is_usual = type(x) is self.torch.Tensor and x.dtype in self.usual_dtypes and (x.is_cpu or x.is_cuda)
+        if not is_usual or not is_dense(x) or vars(x) or x.is_neg():
+            return NotImplemented
+        layout = x.storage_offset(), tuple(x.shape), x.stride()
+        words = Storage(x.untyped_storage(), x.dtype), *layout, x.requires_grad, None
+        return self.torch._utils._rebuild_tensor_v2, words
 
 
 class Archive:
@@ -93,13 +123,14 @@ class Archive:
         return [block for at, block in enumerate(self.blocks) if at not in self.borrowed]
 
     def size(self) -> int:
-        return self.pickle.tell() + sum(map(len, self.own_blocks())) + sum(each.size for each in self.copies)
+        own_bytes = sum(block.numel() for block in self.own_blocks())
+        return self.pickle.tell() + own_bytes + sum(each.size for each in self.copies)
 
     def places(self) -> list[Place]:
         places, offset = [], FIRST_OFFSET
         for at, block in enumerate(self.blocks):
-            places.append(self.borrowed.get(at) or Place(None, offset, len(block)))
-            offset += 0 if at in self.borrowed else len(block)
+            places.append(self.borrowed.get(at) or Place(None, offset, block.numel()))
+            offset += 0 if at in self.borrowed else places[-1].size
         return places
 
     def describe_blocks(self) -> list[tuple[str, int, int]]:

@@ -13,6 +13,7 @@ import logging
 import marshal
 import operator
 import pickle
+import sys
 import types
 import weakref
 from typing import Any, Callable, Dict, NamedTuple
@@ -46,6 +47,7 @@ Changes = Dict[str, Any]  # a stored format, of built-in types and tensors
 SET, DELETE, ORDER, REPLACE, FILL, STATE = "set", "delete", "order", "replace", "fill", "state"
 ADVANCE = "advance"  # the key of such an edit is the iterator of a DataLoader
 NUMBERS = "numbers"  # the value of such an edit has the changes within a library's object
+CONTAINERS = tuple, list, dict
 
 
 class Edit(NamedTuple):
@@ -123,9 +125,9 @@ def find_tensors(start: Start) -> dict[Path, Any]:
     found = {}
     for path, (memory, grad_memory) in start.memories.items():
         x = start.objects[path]
-        has_new_memory = tensors.memory_of(x) != memory
-        if path in start.saved or has_new_memory or has_changed(start, path):
-            found[path] = tensors.pack(x, has_new_memory, tensors.memories_of(x)[1] != grad_memory)
+        now, grad_now = tensors.memories_of(x)
+        if path in start.saved or now != memory or has_changed(start, path):
+            found[path] = tensors.pack(x, now != memory, grad_now != grad_memory)
     return found
 
 
@@ -165,24 +167,24 @@ class Writer(pickle.Pickler):
         self.iterators: list[Any] = []  # of DataLoaders, old and new
 
     def persistent_id(self, x: Any) -> Any:
-        start = self.start
+        start, key = self.start, id(x)  # each id() calls the audit hook of loop_hooks.py
         if type(x) in SIMPLE_TYPES:
-            if id(x) in start.texts:
-                self.needs.add(start.texts[id(x)])
-                return encode("text", start.texts[id(x)])
-            return self.members.get(id(x)) if type(x) is str else None
-        if id(x) in start.paths:
-            self.needs.add(start.paths[id(x)])
+            if key in start.texts:
+                self.needs.add(start.texts[key])
+                return encode("text", start.texts[key])
+            return self.members.get(key) if type(x) is str else None
+        if key in start.paths:
+            self.needs.add(start.paths[key])
             self.iterators += [x] * loaders.is_resumable(x)
-            return encode("old", start.paths[id(x)])
-        if id(x) in self.members:
-            return self.members[id(x)]
-        if id(x) not in self.references:
-            reference = self.describe(x)
+            return encode("old", start.paths[key])
+        if key in self.members:
+            return self.members[key]
+        if key not in self.references:
+            reference = None if type(x) in CONTAINERS else self.describe(x)
             if reference is None:
                 return None
-            self.references[id(x)] = reference, x
-        return self.references[id(x)][0]
+            self.references[key] = reference, x
+        return self.references[key][0]
 
     def describe(self, x: Any) -> Any:
         kind, is_own = self.start.kind_of(x), self.start.kinds.is_own
@@ -217,6 +219,8 @@ class Writer(pickle.Pickler):
     def attributes_of(self, x: Any) -> dict[str, Any]:
         """The attributes of a new tensor, without its hooks and handles."""
         kind_of, skipped = self.start.kind_of, (Kind.INERT, Kind.ITERATOR, Kind.LINK)
+        if type(x) is sys.modules["torch"].Tensor and not vars(x):
+            return {}
         return {key: value for key, value in read_attributes(x).items() if kind_of(value) not in skipped}
 
     def reduce_tensor(self, x: Any) -> Any:

@@ -8,10 +8,12 @@ The next save, a stop and the call's end wait for that. A small save is complete
 from __future__ import annotations
 
 import abc
+import contextlib
+import gc
 import os
 import threading
 import time
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from . import facts
 from . import loop_saves as saves
@@ -23,6 +25,18 @@ from .loop_start import Unsavable
 from .save_buffer import SMALL_BYTES, Reclaimed, StagedFile
 
 RECLAIMED = "Linux has reclaimed its buffer"
+
+
+@contextlib.contextmanager
+def without_garbage_collection() -> Iterator[None]:
+    """The temporary objects of a save would start a full collection, which may take longer than the save."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 class Draft:
@@ -85,6 +99,7 @@ class Writer(abc.ABC):
 
     # ---- while the training waits ----
 
+    @without_garbage_collection()
     def write(self, draft: Draft, capture: Callable[[], dict[str, Any]]) -> bool:
         """All ranks must call this. Returns whether all of them have written their files."""
         self.wait()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 from typing import Any, Iterator
 
@@ -33,15 +34,20 @@ def own_shard(parameter: Any) -> Any:
     return shard.to_local() if hasattr(shard, "to_local") else shard  # a DTensor, as in FSDP2
 
 
-def has_nan(tensor: Any) -> bool:
+def has_nan(tensor: Any) -> Any:
+    """The answer is a tensor on the same device. `tensor` is not empty."""
     has_maximum = tensor.dtype.is_floating_point and tensor.element_size() > 1  # float8 has none on CPUs
-    return bool(tensor.numel() and (tensor.max() if has_maximum else tensor).isnan().any())
+    return tensor.max().isnan() if has_maximum else tensor.isnan().any()
 
 
 def nan_parameters(model: Any) -> Iterator[str]:
     """Infinite weights do not count, because some models use them as masks. A divergence soon makes them NaN."""
-    is_lazy = sys.modules["torch"].nn.parameter.is_lazy
+    torch = sys.modules["torch"]
+    by_device: dict[Any, dict[str, Any]] = {}
     for name, parameter in model.named_parameters():
-        is_trained = parameter.requires_grad and not is_lazy(parameter) and not parameter.is_meta
-        if is_trained and has_nan(own_shard(parameter)):
-            yield name
+        is_trained = parameter.requires_grad and not torch.nn.parameter.is_lazy(parameter) and not parameter.is_meta
+        shard = own_shard(parameter) if is_trained else None
+        if shard is not None and shard.numel():
+            by_device.setdefault(shard.device, {})[name] = has_nan(shard)
+    for answers in by_device.values():  # the training waits only once for each GPU
+        yield from itertools.compress(answers, torch.stack(list(answers.values())).tolist())
