@@ -5,6 +5,7 @@ import inspect
 import json
 import os
 import random
+import resource
 import shutil
 import signal
 import sys
@@ -401,6 +402,27 @@ class Private(Case):
                 control.should_epoch_stop |= state.global_step == 3
 
         self.assert_declined("another batch", callbacks=[Ending])
+
+    def test_a_save_whose_buffer_is_reclaimed_is_repeated_at_once(self):
+        def reclaim():
+            due()
+            buffers = sys.modules["waferd_adapters.save_buffer"]
+            buffers.SMALL_BYTES, buffers.Part.unseal = 0, lambda _: False
+
+        attempt = self.job.crash(train, {5: reclaim, 9: crash})
+        self.assertEqual((attempt.field("private", "step"), attempt.facts("unsaved")), ([6], []))
+        self.assertEqual(self.job.run(train).value, self.plain(train))
+
+    def test_a_full_disk_does_not_stop_the_training(self):
+        def limit_files(size):
+            due()
+            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+            resource.setrlimit(resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+        actions = {3: due, 5: lambda: limit_files(15_000), 7: lambda: limit_files(resource.RLIM_INFINITY), 9: crash}
+        attempt = self.job.crash(train, actions)
+        self.assertRegex("/".join(attempt.field("unsaved", "text")), r"^its files could not be written [^/]*/$")
+        self.assertEqual(sorted(path.name for path in self.job.private.glob("*/*")), ["step-3", "step-7"])
 
     def test_a_damaged_save_gives_way_to_the_one_before_it(self):
         self.job.crash(train, {5: due, 7: due, 9: crash})

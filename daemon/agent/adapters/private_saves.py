@@ -37,6 +37,7 @@ from .loop_schedule import default_interval, least_interval
 from .loop_start import Unsavable, list_names
 from .private_state import Roots, TrainerStart
 from .ranks import Request
+from .save_buffer import buffer
 from .save_writer import Draft, Writer
 from .script_state import ScriptState
 
@@ -95,6 +96,7 @@ class PrivateSaves(Writer):
         self.hooks.leave()
         self.agreement.is_leaving = self.call.result is None
         self.wait()
+        buffer.release()
         self.state.start = self.state.handles = None  # the next fold needs the memory
         if self.kept and self.call.result is not None:
             is_superseded = self.call.resume_step >= (self.step or 0)
@@ -104,14 +106,11 @@ class PrivateSaves(Writer):
 
     def is_wanted(self, now: float) -> bool:
         """The library's own save lacks the script's state, so a private one follows it as soon as the cost allows."""
-        seconds, step_seconds = now - self.saved_at, now - self.asked_at
-        if self.call.save_count > self.library_save_count:
-            return seconds >= least_interval(self.pause_seconds, self.host_bytes)
-        steps_ahead = 3 if self.ranks.store else 1  # the ranks need up to two steps to agree
-        interval = default_interval(self.pause_seconds, self.completion_seconds, self.host_bytes)
-        return seconds >= max(
-            interval - steps_ahead * step_seconds, least_interval(self.pause_seconds, self.host_bytes)
-        )
+        least = least_interval(self.pause_seconds, self.host_bytes)
+        usual = default_interval(self.pause_seconds, self.completion_seconds, self.host_bytes)
+        usual -= (now - self.asked_at) * (3 if self.ranks.store else 1)  # the ranks need up to two steps to agree
+        follows_library = self.call.save_count > self.library_save_count
+        return self.is_reclaimed or now - self.saved_at >= (least if follows_library else max(usual, least))
 
     def can_all_save(self) -> bool:
         if self.ranks.store and self.ranks.have_voted("private"):
@@ -136,14 +135,15 @@ class PrivateSaves(Writer):
         """
         if step in (self.step, self.call.first_step) or not self.can_all_save():
             return False
-        began, self.count, self.request = time.monotonic(), self.count + 1, None
+        began, self.count, self.request = buffer.clock(), self.count + 1, None
         self.library_save_count = self.call.save_count
         fields.update(self.call.describe_save(step), job=facts.JOB, command=process.command())
         draft = Draft(self.saves.path(step), step, f"private/{self.count}", False, fields)
+        draft.may_buffer = not facts.is_save_requested()
         with self.call.writing():
             is_written = self.write(draft, functools.partial(self.capture, draft, capture))
         self.step, self.saved_at = step if is_written else self.step, time.monotonic()
-        self.pause_seconds, self.asked_at = self.saved_at - began, self.saved_at
+        self.pause_seconds, self.asked_at = buffer.clock() - began, self.saved_at
         return is_written
 
     def forget_library_saves(self) -> None:
@@ -177,7 +177,7 @@ class PrivateSaves(Writer):
         return self.call.check_weights(self.state)
 
     def write_archive(self, draft: Draft, archive: Archive) -> None:
-        draft.files.append(saves.create(self.saves.level_file(draft.path, 0)))
+        draft.files.append(saves.create(self.saves.level_file(draft.path, 0), draft.may_buffer))
         archive.write(draft.files[-1])
 
     def report(self, draft: Draft, is_sound: bool) -> bool:
