@@ -138,7 +138,8 @@ class TrainerSaves(PrivateSaves):
         callbacks = {f"{type(each).__name__}_{at}": each for at, each in enumerate(trainer.callback_handler.callbacks)}
         stoppers = [name for name, each in callbacks.items() if derives_from(type(each), STOPPER)]
         loaded = [trainer.model, optimizer, trainer.lr_scheduler, trainer.state, *map(callbacks.get, stoppers)]
-        others = {"model": trainer.model, "dataset": base.dataset, "collator": base.collate_fn, **callbacks}
+        collator = getattr(base.collate_fn, "data_collator", base.collate_fn)  # the Trainer wraps it to drop columns
+        others = {"model": trainer.model, "dataset": base.dataset, "collator": collator, **callbacks}
         return Roots({**others, **restored}, PACKAGES, OPENED, (), loaded * is_loaded, (*restored, *stoppers))
 
     def begin_training(self, loader: Any, is_loaded: bool) -> None:
