@@ -13,7 +13,6 @@ import ctypes
 import dis
 import enum
 import itertools
-import os
 import random
 import signal
 import sys
@@ -23,6 +22,7 @@ from typing import Any, Iterable, NamedTuple
 
 import torch
 
+from .loop_kinds import is_project_module
 from .plain_data import NUMBERS, is_dense, is_numeric_array
 
 MARKED_ITEMS = 20000  # for each attribute; a larger value is sampled
@@ -45,12 +45,6 @@ class Attribute(NamedTuple):
 
 def package_of(value: Any) -> str:
     return str(type(value).__module__).partition(".")[0]
-
-
-def is_script_module(name: str) -> bool:
-    path = getattr(sys.modules.get(name), "__file__", None) or os.__file__
-    is_installed = "-packages/" in path or path.startswith(os.path.dirname(os.__file__) + "/")
-    return name in ("__main__", "__mp_main__") or not is_installed
 
 
 def is_generator(value: Any) -> bool:
@@ -219,7 +213,7 @@ class Survey:
 def is_holder_class(kind: type) -> bool:
     is_namespace = kind in (argparse.Namespace, types.SimpleNamespace)
     is_loader_part = str(kind.__module__).startswith("torch.utils.data.")
-    return (is_namespace or is_loader_part or is_script_module(kind.__module__)) and not is_constant(kind)
+    return (is_namespace or is_loader_part or is_project_module(kind.__module__)) and not is_constant(kind)
 
 
 def is_constant(kind: type) -> bool:

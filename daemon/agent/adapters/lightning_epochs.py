@@ -36,11 +36,11 @@ from .lightning_attributes import (
     attributes_of,
     contents_of,
     get_generator_state,
-    is_script_module,
     package_of,
     refill,
     set_generator_state,
 )
+from .loop_kinds import is_project_module
 from .loop_tensors import get_random_states, set_random_states
 from .plain_data import NUMBERS, STRING_BYTES, Encoder, NotPlain, decode, is_dense
 from .ranks import Ranks
@@ -95,7 +95,7 @@ def survey(trainer: Any) -> Survey:
         roots[f"{type(part).__name__}[{siblings.index(id(part))}]"] = part
     if loop._combined_loader is not None and not trainer.reload_dataloaders_every_n_epochs:
         roots.update({f"loader[{at}]": each for at, each in enumerate(loop._combined_loader.flattened)})
-    if is_script_module(type(model).__module__):
+    if is_project_module(type(model).__module__):
         roots["script"] = sys.modules[type(model).__module__]
 
     # Lightning resets the TorchMetrics objects of self.log() only after the save.
