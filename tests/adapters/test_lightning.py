@@ -30,6 +30,7 @@ class Model(lightning.LightningModule):
         if callable(action):
             action()
         loss = (self.layer(batch).squeeze(1) - batch.sum(1)).square().mean()
+        self.log("loss", loss)
         return loss * float("nan") if action == "nan" else loss
 
     def on_train_epoch_end(self):
@@ -64,6 +65,11 @@ def fit(at=None, rate=0.05, resume=None, callbacks=list, before=None, **options)
 
 def save_of(version, epoch):
     return f"lightning_logs/version_{version}/checkpoints/epoch={epoch}-step={6 * epoch + 6}.ckpt"
+
+
+def describe_files(job):
+    """The name of each file and directory, with the lines of each table."""
+    return {name: name.endswith(".csv") and (job.out / name).read_text().splitlines() for name in job.names("**/*")}
 
 
 class Lightning(Case):
@@ -121,13 +127,46 @@ class Lightning(Case):
         (self.job.out / save_of(0, 1)).write_text("damaged")
         self.assertEqual(self.job.run(fit, status=1).field("refused", "path"), [save_of(0, 1)])
 
-    def test_the_newest_version_has_the_saves_too(self):
-        self.job.crash(fit, {15: crash})
-        self.job.run(fit)
-        for version in "version_0", "version_1":
-            self.assertEqual(
-                os.listdir(self.job.out / "lightning_logs" / version / "checkpoints"), ["epoch=3-step=24.ckpt"]
-            )
+    def assert_same_logs(self, script, *crashes, **options):
+        job, plain = self.new_job(), self.new_job()
+        for step in crashes:
+            job.crash(script, {step: crash}, **options)
+        job.run(script, **options), plain.run(script, adapted=False, **options)
+        self.assertEqual(describe_files(job), describe_files(plain))
+        return job
+
+    def test_a_restart_continues_the_version_and_the_rows(self):
+        job = self.assert_same_logs(fit, 9, 16, log_every_n_steps=2)
+        self.assertEqual(job.names("*/*"), ["lightning_logs/version_0"])
+        self.assertEqual(len(describe_files(job)["lightning_logs/version_0/metrics.csv"]), 1 + 12 + 4)
+
+    def test_rows_survive_a_fixed_version_and_a_logger_that_two_calls_share(self):
+        def script(at=None):
+            logger = lightning.loggers.CSVLogger("out", version="fixed")
+            for rate, actions in (0.05, None), (0.1, at):
+                savers = [ModelCheckpoint(f"out/{rate}")]
+                fit(actions, rate, logger=logger, log_every_n_steps=2, callbacks=savers.copy)
+
+        self.assert_same_logs(script, 9, 16)
+
+    def test_a_script_that_has_asked_for_the_new_version_finds_rows_and_saves_there(self):
+        def script(at=None):
+            logger = lightning.loggers.CSVLogger("out")
+            directory = Path(logger.log_dir)
+            fit(at, logger=logger, log_every_n_steps=2)
+            return (directory / "metrics.csv").read_text(), os.listdir(directory / "checkpoints")
+
+        self.job.crash(script, {15: crash})
+        self.assertEqual(self.job.run(script).value, self.plain(script))
+
+    def test_two_jobs_in_one_directory_keep_their_versions(self):
+        other, plain = self.new_job(), self.new_job()
+        other.home, other.count = self.job.home, 10
+        for job, rate in (self.job, 0.05), (other, 0.1):
+            job.crash(fit, {15: crash}, rate, log_every_n_steps=2)
+            plain.run(fit, None, rate, log_every_n_steps=2, adapted=False)
+        other.run(fit, None, 0.1, log_every_n_steps=2), self.job.run(fit, log_every_n_steps=2)
+        self.assertEqual(describe_files(self.job), describe_files(plain))
 
     def test_a_new_directory_gets_the_best_save(self):
         def script(directory, at=None):

@@ -3,7 +3,6 @@
 Each must return the weights and metrics of a plain run, and leave the same files. EXCEPTIONS lists what may differ.
 """
 
-import csv
 import gc
 import inspect
 import json
@@ -26,7 +25,6 @@ EXCEPTIONS = {
     "times": r"_runtime|_per_second",
     "a path with a time stamp": r"training_args.bin/logging_dir",
     "the key that the adapter adds to Lightning's saves": r"\.ckpt/waferd/.*",
-    "each attempt of Lightning has a directory for its logs": r"version_[1-9]/hparams.yaml",
 }
 # Their sampler draws each epoch's order from the global random state, which a save has only for its own step.
 IS_TRAINER_INEXACT = tuple(map(int, transformers.__version__.split(".")[:2])) < (4, 38)
@@ -104,9 +102,6 @@ class Module(lightning.LightningModule):
         self.log("loss", loss, on_step=False, on_epoch=True, sync_dist=True)
         return loss
 
-    def on_train_epoch_start(self):
-        self.logger.save()
-
     def configure_optimizers(self):
         optimizer = torch.optim.Adam(self.parameters(), 0.05)
         return [optimizer], [torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.7)]
@@ -116,9 +111,7 @@ def fit(at=None):
     loader = torch.utils.data.DataLoader(make_inputs(), 4, shuffle=True)
     ranks = {"devices": 2, "strategy": "ddp"} if "RANK" in os.environ else {}
     quiet = {"accelerator": "cpu", "enable_progress_bar": False, "enable_model_summary": False}
-    version = int(os.environ["WAFER_ADAPTER_RUN"][-1]) - 1  # the default, except that 2.0.0 always takes 0
-    logger = lightning.loggers.CSVLogger("out", version=version)
-    trainer = lightning.Trainer(logger=logger, max_epochs=4, **ranks, **quiet)
+    trainer = lightning.Trainer(logger=lightning.loggers.CSVLogger("out"), max_epochs=4, **ranks, **quiet)
     model = Module(at or {})
     trainer.fit(model, loader)
     metrics = {name: float(value) for name, value in trainer.callback_metrics.items()}
@@ -144,13 +137,11 @@ def flatten(name, x):
 
 
 def describe(job, attempt):
-    """Each value that the ranks have returned or that a file has, by its name. Lightning's tables count as one."""
+    """Each value that the ranks have returned or that a file has, by its name."""
     paths = sorted(Path(directory, name) for directory, _, names in os.walk(job.out) for name in names)
-    files = {path.relative_to(job.out): read_file(path) for path in paths if path.name != "metrics.csv"}
-    tables = [path.read_text().splitlines() for path in paths if path.name == "metrics.csv"]
-    rows = [row for table in tables for row in csv.DictReader(table)]
+    files = {path.relative_to(job.out): read_file(path) for path in paths}
     returned = [{key: each for key, each in value.items() if key != "passed"} for value in attempt.values]
-    pairs = flatten("", {"returned": returned, "metrics.csv": rows, **files})
+    pairs = flatten("", {"returned": returned, **files})
     return {name: x.replace(str(job.home), "") if isinstance(x, str) else x for name, x in pairs}
 
 

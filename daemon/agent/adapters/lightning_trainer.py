@@ -14,16 +14,17 @@ import functools
 import inspect
 import math
 import os
-import shutil
 import sys
 import zipfile
 from typing import Any, Callable
 
 from . import facts
+from . import lightning_logs as logs
 from .call import Call
 from .choose import Situation
 from .guards import guarded, require_release
 from .lightning_epochs import KEY, RELEASES, EpochState, is_supported
+from .lightning_paths import copy_kept_saves, link_directory, rebase
 from .loads import is_refused_by_torch
 from .ranks import Ranks
 from .releases import parse_release
@@ -53,32 +54,6 @@ def describe_source(source: Any) -> Any:
     members = source if isinstance(source, dict) else getattr(source, "__dict__", {})
     splits = [describe_data(each) for each in members.values() if isinstance(each, (kinds.Subset, kinds.DataLoader))]
     return splits, numbers(members), numbers(getattr(source, "hparams", None))
-
-
-def rebase(value: Any, old: str, new: str) -> Any:
-    """A save names the best saves by their paths, which a move or a new directory changes."""
-    if isinstance(value, dict):
-        return {rebase(key, old, new): rebase(each, old, new) for key, each in value.items()}
-    return new + value[len(old) :] if isinstance(value, str) and facts.is_within(value, old) else value
-
-
-def copy_kept_saves(state: dict[str, Any], directory: str) -> None:
-    """The script looks for its best save in the directory that it has named, which may have a new time stamp."""
-    for path in {*state["best_k_models"], state["best_model_path"], state["last_model_path"]}:
-        target = rebase(path, str(state["dirpath"]), directory)
-        if os.path.exists(path) and not os.path.exists(target):
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            (shutil.copytree if os.path.isdir(path) else shutil.copy2)(path, target + ".part")
-            os.rename(target + ".part", target)
-
-
-def link_directory(new: str, old: str) -> None:
-    """A script may look for its saves below its logger's directory, such as version_1, which is new in each run."""
-    new, old = os.path.realpath(new), os.path.realpath(old)
-    if not os.path.lexists(new):
-        with contextlib.suppress(OSError):  # some file systems have no links
-            os.makedirs(os.path.dirname(new), exist_ok=True)
-            os.symlink(os.path.relpath(old, os.path.dirname(new)), new)
 
 
 def find_obstacle(version: str, path: str) -> str:
@@ -112,6 +87,7 @@ class Fit:
         self.own_argument: Any = None  # the save that the script itself names
         self.epoch_state: EpochState | None = None  # None: a resume of this fit is not exact
         self.loaded_key: dict[str, Any] = {}  # what the adapter had added to the loaded save
+        self.hook = ""  # the callbacks' hook that is running
         self.is_after_epoch = False  # the script's own on_train_epoch_end hooks have run, and the savers' are running
         self.strings: list[list[str]] | None = None  # the string tables of the save that is being written
 
@@ -135,6 +111,9 @@ class Fit:
             bound.arguments["weights_only"] = False  # the job wrote this file
         if is_supported(trainer.strategy) and not self.call.is_trial:
             self.epoch_state = EpochState(trainer, ranks)
+        positions = (self.call.save or {}).get("logs", [])
+        if positions:
+            logs.follow_moves(trainer, ranks.broadcast("logs", lambda: logs.continue_files(trainer, positions)) or [])
 
     def after_restore(self, _: None) -> None:
         if self.epoch_state and self.call.save and "strings" in self.call.save:
@@ -183,6 +162,8 @@ class Fit:
         call, step = self.call, self.trainer.global_step
         if step == (call.first_step if call.step is None else call.step):
             return  # it accumulates gradients
+        if call.step is None and call.rank == 0 and call.earlier_result is None:
+            logs.begin_rows(self.trainer)
         if call.step is None and call.save:
             # ModelCheckpoint never deletes the save that this names, so each restart would leave one more behind.
             self.trainer._checkpoint_connector._ckpt_path = self.own_argument
@@ -213,6 +194,14 @@ class Fit:
     def after_hook(self) -> None:
         self.call.settle()  # only now, because one hook may write both the best save and the last
 
+    def count_coming_rows(self) -> int:
+        """Lightning logs the metrics of a step or an epoch after the hook in which ModelCheckpoint saves."""
+        results = self.trainer.fit_loop.epoch_loop._results
+        metas = [each.meta for _, each in results.valid_items() if each.meta.logger]
+        if self.hook == "on_train_batch_end":
+            return int(self.trainer._logger_connector.should_update_logs and any(each.on_step for each in metas))
+        return int(self.hook == "on_train_epoch_end" and any(each.on_epoch for each in metas))
+
     @guarded
     def on_saved(self, path: Any, is_full: bool) -> None:
         trainer = self.trainer
@@ -221,6 +210,8 @@ class Fit:
         fields: dict[str, Any] = {"root": facts.ROOT, **({"is_within_epoch": True} if is_within_epoch else {})}
         if self.strings:
             fields["strings"] = self.strings
+        if is_full and trainer.loggers and self.call.rank == 0:
+            fields["logs"] = logs.describe_positions(trainer, self.count_coming_rows())
         has_full = not all(each.save_weights_only for each in self.savers())
         self.call.saved(os.fspath(path), trainer.global_step, trainer.lightning_module, is_full, has_full, **fields)
         obstacle = self.find_obstacle(os.fspath(path)) if is_full and self.call.rank == 0 else ""
@@ -323,8 +314,9 @@ def adapt(module: Any) -> None:
             return call_hooks(trainer, hook_name, *words, **options)
         fit.before_hook(hook_name, words)
         fit.is_after_epoch = hook_name == "on_train_epoch_end" and bool(options.get("monitoring_callbacks"))
+        fit.hook = hook_name
         result = call_hooks(trainer, hook_name, *words, **options)
-        fit.is_after_epoch = False
+        fit.hook, fit.is_after_epoch = "", False
         fit.after_hook()
         return result
 
@@ -343,3 +335,4 @@ def adapt(module: Any) -> None:
         follow(connector, "restore_training_state", Fit.after_restore)
         follow(connector, "dump_checkpoint", Fit.after_dump)
         follow(module._FitLoop, "on_run_start", Fit.after_train_start)
+        logs.adapt(package)

@@ -41,6 +41,7 @@ python_to_c = sed 's/[\\"?]/\\&/g; s/.*/"&\\n"/'
 adapter_sources = daemon/agent/adapters/__init__.py daemon/agent/adapters/call.py daemon/agent/adapters/choose.py \
   daemon/agent/adapters/disk.py daemon/agent/adapters/facts.py daemon/agent/adapters/guards.py \
   daemon/agent/adapters/lightning_attributes.py daemon/agent/adapters/lightning_epochs.py \
+  daemon/agent/adapters/lightning_logs.py daemon/agent/adapters/lightning_paths.py \
   daemon/agent/adapters/plain_data.py \
   daemon/agent/adapters/history.py daemon/agent/adapters/loads.py daemon/agent/adapters/ranks.py \
   daemon/agent/adapters/record.py daemon/agent/adapters/reporter.py daemon/agent/adapters/tensors.py \
