@@ -68,6 +68,7 @@ class Capture(NamedTuple):
     saved: list[Path]
     unsaved: list[Path]  # these may change, and a restart leaves them as the set-up has made them
     dropped: list[Path]  # new variables that the loop assigns before it reads them
+    inert: list[Path]  # these now have a new inert object, such as a file or a progress bar, which a restart lacks
 
 
 class Misfit(Exception):
@@ -327,6 +328,7 @@ def capture(start: Start, is_temporary: Callable[[str], bool] = lambda name: Fal
         raise Unsavable(f"it changes the items of {names}, which is a set or a long list; name a list in also=[...]")
     in_libraries = start.find_library_changes()
     unsaved, dropped = start.unsaved() + [path for path, found in in_libraries.items() if not found], []
+    inert: list[Path] = []
 
     def is_unneeded(edit: Edit) -> bool:
         return edit.action == SET and edit.path in (("local",), ("global",)) and is_temporary(edit.key)
@@ -337,7 +339,7 @@ def capture(start: Start, is_temporary: Callable[[str], bool] = lambda name: Fal
         if is_unneeded(edit):
             dropped.append(edit.place())
         elif is_inert and culprit is edit.value and (edit.key in before or len(edit.path) > 1):
-            pass  # such as self.bar = tqdm()
+            inert.append(edit.place())  # such as self.bar = tqdm()
         elif edit.path in start.memories and edit.key not in before:
             pass  # a library's mark on a tensor
         elif isinstance(culprit, weakref.ref) and str(edit.place()[-1]).startswith("_"):
@@ -358,7 +360,7 @@ def capture(start: Start, is_temporary: Callable[[str], bool] = lambda name: Fal
     # One object may have several paths.
     aliases = [path for path, x in start.objects.items() if start.paths[id(x)] in changed]
     saved = [*aliases, *(edit.place() for edit in edits)]
-    return Capture(assemble(start, writer, edits, changed), saved, unsaved, dropped)
+    return Capture(assemble(start, writer, edits, changed), saved, unsaved, dropped, inert)
 
 
 def capture_nothing(start: Start) -> Changes:
