@@ -8,6 +8,7 @@ In this order:
     loading        around the load, if the adapter itself loads
     write_alone    if rank 0 writes whole saves
     loaded         when the library is about to train
+    note           then, with what a later start from zero needs
     replan         when it learns its total number of steps later
     stepped        after each step
     is_save_due    after that, if the framework saves on request
@@ -24,7 +25,7 @@ In this order:
     finished       when the library's function has returned
 
 To read:
-    rank, is_trial, saves_on_request, is_appended, save, is_private, own_saves, earlier_result, first_step, step
+    rank, is_trial, saves_on_request, is_appended, save, is_private, own_saves, notes, earlier_result, first_step, step
 
 private_saves.py extends a Call, and uses its other members too.
 """
@@ -107,7 +108,7 @@ class Call:
         self.private_obstacle = ""  # why it must make no private saves
         self.save_paths: set[str] = set()  # of the library's saves in this attempt
         self.save_count = 0
-        self.resume_step = -1  # of the last of those with an optimizer
+        self.resume_step = -1  # of the last of those that has an optimizer and outlasts the call
         self.source = ""  # the name of the save that the adapter or resume_args gave to the library
         self.source_fact: Fact = {}  # what the record says about that save
         self.result: Fact | None = None  # once the training has finished
@@ -144,6 +145,15 @@ class Call:
     def own_saves(self) -> list[Fact]:
         """Those of earlier attempts too. Only rank 0 knows them."""
         return list(self.past.saves.values())
+
+    @property
+    def notes(self) -> Fact:
+        """From the call's last note(), if an earlier attempt of this job made it. Only rank 0 knows them."""
+        notes = self.past.notes
+        return notes if notes.get("job") == facts.JOB and notes["run"] != facts.RUN else {}
+
+    def note(self, **notes: Any) -> None:
+        self.keep("noted", notes={**notes, "job": facts.JOB, "run": facts.RUN})
 
     def keep(self, fact: str, **fields: Any) -> None:
         if self.record:
@@ -403,7 +413,8 @@ class Call:
             return False
         is_finite, topic = self.check_weights(model), f"save/{step}"
         self.ranks.vote(topic, "" if is_finite else "nan")
-        self.has_saved, self.resume_step = is_full, step if is_full else self.resume_step
+        self.has_saved = is_full
+        self.resume_step = step if is_full and not fields.get("is_extra") else self.resume_step
         self.save_paths.add(os.path.realpath(path))
         self.save_count += 1
         if self.rank:

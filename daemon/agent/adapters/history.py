@@ -27,6 +27,7 @@ class Past:
         self.places: list[str] = []  # the directories of its saves in the latest run
         self.saves: dict[str, Fact] = {}  # by name, oldest first; "dropped" marks those of an abandoned course
         self.private: list[Fact] = []  # its last private saves, oldest first
+        self.notes: Fact = {}  # what its adapter needs for a start from zero
         self.misfit = ""  # why one of those did not fit a restart
         self.refusals: list[str] = []  # the saves that it failed to load, since it last trained
         self.outdated: Fact = {}  # the releases that failed to load a save of newer ones
@@ -76,6 +77,7 @@ class History:
              calls in `abandons`. With `uses_release`, the user's release has accepted a step back.
     held     {}         It did not start, so the next release is for a new loss.
     places   {places}   It saves into these directories.
+    noted    {notes}    They replace its earlier notes.
     trained  {}         It made a step after a refusal or a result.
     saved, weights      These also have "name" if it differs from the path, and what a resume needs.
     private  {path, step, job, command, needs?, has_own_state?}  See private_saves.py. It also has the shape of `saved`.
@@ -159,6 +161,8 @@ class History:
             self.calls[key].refuse_private(fact["path"], fact.get("reason", ""))
         elif kind == "places":
             self.apply_places(key, fact["places"])
+        elif kind == "noted":
+            self.calls[key].notes = fact["notes"]
         elif kind == "held":
             self.calls[key].start.pop("uses_release", None)
         elif kind == "refused":
