@@ -12,6 +12,8 @@ EXTRA_DIST += tests/adapters/loop_case.py tests/adapters/test_loop_cuda.py tests
 dist_check_SCRIPTS += tests/adapters/lightning_epochs.sh tests/adapters/lightning_epochs_cuda.sh tests/adapters/lightning_cuda.sh \
   tests/adapters/transformers_cuda.sh
 EXTRA_DIST += tests/adapters/test_lightning_epochs.py tests/compat/lightning-key-1.tar.gz
+dist_check_SCRIPTS += tests/adapters/lightning_saves.sh tests/adapters/lightning_saves_oldest.sh
+EXTRA_DIST += tests/adapters/test_lightning_saves.py
 dist_check_SCRIPTS += tests/adapters/releases.sh tests/adapters/releases_oldest.sh tests/adapters/releases_newest.sh \
   tests/adapters/releases_pypi.sh tests/adapters/loop_frameworks.sh
 dist_check_SCRIPTS += tests/adapters/transformers_private.sh tests/adapters/transformers_private_oldest.sh \

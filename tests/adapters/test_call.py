@@ -374,6 +374,7 @@ class Processes(Case):
     def test_the_manual_lists_the_private_names_of_the_libraries(self):
         of_python = "_asdict _replace _fields _getframe _slotnames _abc _abc_impl _csv _io _thread _hashlib"
         others = f"{of_python} _frozen_importlib _ActionsContainer _dot_ _waferd_has_default_directory".split()
+        others.append("_waferd_is_movable")
         nodes = [node for path in PACKAGE.glob("*.py") for node in ast.walk(ast.parse(path.read_text()))]
         words = [getattr(node, "attr", None) or getattr(node, "value", None) for node in nodes]
         text = ".".join(word for word in words if isinstance(word, str) and " " not in word)

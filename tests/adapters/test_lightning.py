@@ -140,6 +140,12 @@ class Lightning(Case):
         self.assertEqual(job.names("*/*"), ["lightning_logs/version_0"])
         self.assertEqual(len(describe_files(job)["lightning_logs/version_0/metrics.csv"]), 1 + 12 + 4)
 
+    def test_a_start_from_zero_has_the_first_version_unless_that_has_finished(self):
+        self.assert_same_logs(fit, 3, 5, log_every_n_steps=2)
+        for _ in range(2):
+            self.job.run(fit, callbacks=lambda: [ModelCheckpoint(save_top_k=0)])
+        self.assertEqual(len(self.job.names("*/*/metrics.csv")), 2)
+
     def test_rows_survive_a_fixed_version_and_a_logger_that_two_calls_share(self):
         def script(at=None):
             logger = lightning.loggers.CSVLogger("out", version="fixed")

@@ -22,6 +22,7 @@ from typing import Any, Iterable, NamedTuple
 
 import torch
 
+from .loop_hooks import Handler
 from .loop_kinds import is_project_module
 from .plain_data import NUMBERS, is_dense, is_numeric_array
 
@@ -68,6 +69,7 @@ def set_generator_state(generator: Any, state: Any) -> None:
 def names_set_by_signals() -> set[str]:
     """A flag such as `self.must_stop` belongs to one process. If it were restored, each restart would stop at once."""
     installed = [signal.getsignal(number) for number in signal.valid_signals()]
+    installed = [each.handler if isinstance(each, Handler) else each for each in installed]
     handlers = [each for handler in installed for each in getattr(handler, "signal_handlers", [handler])]
     codes = filter(None, (getattr(getattr(each, "func", each), "__code__", None) for each in handlers))
     steps = [step for code in codes for step in dis.get_instructions(code)]

@@ -40,6 +40,7 @@ from .lightning_attributes import (
     refill,
     set_generator_state,
 )
+from .lightning_classes import PACKAGES
 from .loop_kinds import is_project_module
 from .loop_tensors import get_random_states, set_random_states
 from .plain_data import NUMBERS, STRING_BYTES, Encoder, NotPlain, decode, is_dense
@@ -48,7 +49,6 @@ from .ranks import Ranks
 KEY, FORMAT = "waferd", 1
 RELEASES = "2.0.", "2.1.", "2.2.", "2.3.", "2.4.", "2.5.", "2.6."  # the restore depends on the details of their loops
 STRATEGIES = "SingleDeviceStrategy", "DDPStrategy"
-PACKAGES = "lightning", "pytorch_lightning"
 RANK_WAIT_SECONDS = 60
 
 

@@ -16,29 +16,27 @@ import contextlib
 import csv
 import functools
 import os
+import re
 import shutil
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Iterable
 
 from . import facts, process
 from .guards import guarded
+from .lightning_classes import PACKAGES, is_of_class
 from .lightning_paths import rebase
 from .record import Record
 
 if TYPE_CHECKING:
     from .facts import Fact
 
-PACKAGES = "lightning", "pytorch_lightning", "lightning_fabric"
 TABLE, EARLIER_TABLE = "metrics.csv", ".waferd-metrics.csv"
+LOGGER_FILES = re.compile(r"/(metrics\.csv|hparams\.yaml|events\.out\.tfevents\.[^/]*)$")
 GETTERS = "version", "log_dir", "experiment", "get_experiment"  # their result reveals the version
 MOVABLE_MARK = "_waferd_is_movable"  # on a logger whose version only Lightning knows
 
 continued: set[str] = set()  # the real paths of the directories whose rows belong to this process
-
-
-def is_of_class(logger: Any, *names: str) -> bool:
-    return any(base.__name__ in names and base.__module__.startswith(PACKAGES) for base in type(logger).__mro__)
 
 
 def is_local(logger: Any) -> bool:
@@ -49,6 +47,13 @@ def directory_of(logger: Any) -> str:
     """Without the `sub_dir` of TensorBoard."""
     version = logger.version if isinstance(logger.version, str) else f"version_{logger.version}"
     return os.path.join(os.path.expanduser(os.path.expandvars(logger.root_dir)), version)
+
+
+def find_own_files(trainer: Any, paths: Iterable[str]) -> list[str]:
+    """Those of the real `paths` that a logger writes. A restart continues them without a copy in a save."""
+    directories = [os.path.realpath(directory_of(each)) for each in filter(is_local, trainer.loggers)]
+    named = [path for path in paths if LOGGER_FILES.search(path)]
+    return [path for path in named if any(facts.is_within(path, each) for each in directories)]
 
 
 def read_lines(path: Path) -> list[bytes]:
@@ -144,14 +149,15 @@ def continue_files(trainer: Any, positions: list[Fact | None]) -> list[tuple[int
 def follow_moves(trainer: Any, moves: list[Any]) -> None:
     """In each rank. Lightning has derived the default directories of saves and profiles from the new version."""
     for at, version, new, old in moves:
-        trainer.loggers[at]._version = version
+        for logger in trainer.loggers[at : at + 1]:  # a script may have a logger only in rank 0
+            logger._version = version
         for user in [trainer.profiler, *trainer.checkpoint_callbacks]:
             if getattr(user, "dirpath", None):
                 user.dirpath = rebase(user.dirpath, new, old)
 
 
 def begin_rows(trainer: Any) -> None:
-    """In rank 0, at the first step of a call that no attempt has finished."""
+    """In rank 0, at the first step of a call, unless that repeats the end of a finished call."""
     for logger in filter(is_local, trainer.loggers):
         continued.add(os.path.realpath(directory_of(logger)))
         drop_earlier_rows(directory_of(logger))
@@ -162,7 +168,7 @@ def before_writer(directory: str) -> None:
     """A logger with a fixed version creates its writer before the call is known."""
     if "://" not in str(directory) and os.path.exists(os.path.join(directory, TABLE)):
         calls = Record.get(process.framework).history.calls.values()
-        positions = [each for past in calls for save in past.current_saves() for each in save.get("logs", []) if each]
+        positions = [each for past in calls for each in past.notes.get("logs", []) if each]
         if any(position["directory"] == facts.name_of(directory) for position in positions):
             keep_earlier_rows(directory)
 

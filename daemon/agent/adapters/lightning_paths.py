@@ -9,6 +9,11 @@ from typing import Any
 
 from . import facts
 
+PATH_FIELDS = (
+    *("dirpath", "best_k_models", "best_model_path", "kth_best_model_path"),
+    *("last_model_path", "_last_checkpoint_saved"),
+)
+
 
 def rebase(value: Any, old: str, new: str) -> Any:
     """A save names the best saves by their paths, which a move or a new directory changes."""
@@ -34,3 +39,19 @@ def link_directory(new: str, old: str) -> None:
         with contextlib.suppress(OSError):  # some file systems have no links
             os.makedirs(os.path.dirname(new), exist_ok=True)
             os.symlink(os.path.relpath(old, os.path.dirname(new)), new)
+
+
+def adopt_directory(saver: Any, state: dict[str, Any], root: str, is_named: bool, rank: int) -> dict[str, Any]:
+    """Returns a saver's state with valid paths. ModelCheckpoint forgets its best score if its directory differs.
+
+    `root` was the output directory at the save. `is_named`: the script has named the saver's directory.
+    """
+    state = rebase(state, root, facts.ROOT)
+    if not is_named:
+        if rank == 0 and saver.dirpath:
+            link_directory(str(saver.dirpath), str(state["dirpath"]))
+        saver.dirpath = state["dirpath"]
+    elif rank == 0:
+        copy_kept_saves(state, str(saver.dirpath))
+    state = rebase(state, str(state["dirpath"]), str(saver.dirpath))
+    return {**state, "dirpath": saver.dirpath}  # the script may have assigned a Path

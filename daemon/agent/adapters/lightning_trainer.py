@@ -1,9 +1,9 @@
 """The adapter for PyTorch Lightning, under both of its package names.
 
-It adds no callback, because Lightning pickles those for ddp_spawn and lists them in its saves. It never saves by
-itself: after a resume within an epoch, Lightning's epoch metrics are wrong and on_train_epoch_start is skipped.
+It adds no callback, because Lightning pickles those for ddp_spawn and lists them in its saves.
 A Call (call.py) covers one Trainer._run, which each rank enters after Lightning has started the ranks.
 lightning_epochs.py adds the state that Lightning omits to the saves at the end of an epoch.
+lightning_saves.py makes the private saves, and lightning_logs.py continues the loggers.
 """
 
 from __future__ import annotations
@@ -19,13 +19,16 @@ import zipfile
 from typing import Any, Callable
 
 from . import facts
+from . import lightning_loaders as loaders
 from . import lightning_logs as logs
 from .call import Call
 from .choose import Situation
 from .guards import guarded, require_release
 from .lightning_epochs import KEY, RELEASES, EpochState, is_supported
-from .lightning_paths import copy_kept_saves, link_directory, rebase
+from .lightning_paths import adopt_directory
+from .lightning_saves import FitSaves
 from .loads import is_refused_by_torch
+from .loop_hooks import watch_files
 from .ranks import Ranks
 from .releases import parse_release
 from .tensors import describe_data, describe_model
@@ -71,14 +74,23 @@ def find_obstacle(version: str, path: str) -> str:
     return ""
 
 
+def find_private_obstacle(trainer: Any, version: str) -> str:
+    if not version.startswith(RELEASES):
+        return f"the adapter does not know the loops of Lightning {version}"
+    return "" if is_supported(trainer.strategy) else f"its strategy is {type(trainer.strategy).__name__}"
+
+
 class Fit:
     """Watches one call of Trainer.fit."""
 
     def __init__(self, trainer: Any, package: Any) -> None:
         connector = trainer._checkpoint_connector
         self.trainer = trainer
-        loaders = [connector._restore_modules_and_callbacks, connector.restore_training_state]
-        self.call = Call(loaders, packages={"Lightning": package.__name__, "PyTorch": "torch"})
+        loads = [connector._restore_modules_and_callbacks, connector.restore_training_state]
+        self.obstacle = find_private_obstacle(trainer, package.__version__)
+        can_save = bool(facts.PRIVATE_ROOT) and not self.obstacle
+        self.call = Call(loads, saves_on_request=can_save, packages={"Lightning": package.__name__, "PyTorch": "torch"})
+        self.private: FitSaves | None = None  # None: it makes no private saves
         self.find_obstacle = functools.partial(find_obstacle, package.__version__)
         # Lightning fills in the others later, with a directory that is new in each run.
         named = [each for each in self.savers() if not vars(each).pop(DEFAULT_MARK, False) and each.dirpath]
@@ -106,22 +118,53 @@ class Fit:
 
         ranks = Ranks(trainer.global_rank, trainer.world_size)
         bound.arguments["checkpoint_path"] = self.call.choose(ranks, argument, describe)
+        if self.call.is_private:
+            bound.arguments["checkpoint_path"] = None
+        if self.call.is_private or self.call.saves_on_request:
+            self.private = FitSaves(self.call, trainer, self.on_saved)
+        elif facts.PRIVATE_ROOT and self.obstacle and ranks.rank == 0:
+            facts.report("unsaved", text=self.obstacle)
         self.own_argument = None if self.call.is_appended(argument) else argument
         if self.call.save and "weights_only" in bound.signature.parameters:
             bound.arguments["weights_only"] = False  # the job wrote this file
         if is_supported(trainer.strategy) and not self.call.is_trial:
             self.epoch_state = EpochState(trainer, ranks)
-        positions = (self.call.save or {}).get("logs", [])
-        if positions:
-            logs.follow_moves(trainer, ranks.broadcast("logs", lambda: logs.continue_files(trainer, positions)) or [])
+        positions = self.find_log_positions(bound.arguments["checkpoint_path"])
+        logs.follow_moves(trainer, ranks.broadcast("logs", lambda: logs.continue_files(trainer, positions)) or [])
+
+    def find_log_positions(self, source: Any) -> list[Any]:
+        """A start from zero replaces only the rows of an attempt that has left no save and no result."""
+        call = self.call
+        if call.save:
+            return call.save.get("logs", [])
+        return [] if source or call.own_saves or call.earlier_result else call.notes.get("logs", [])
 
     def after_restore(self, _: None) -> None:
         if self.epoch_state and self.call.save and "strings" in self.call.save:
             self.epoch_state.take_from(self.loaded_key, self.call.save)
 
     def after_train_start(self, _: None) -> None:
+        """Both note the state at this point, before either restores a save."""
+        if self.private:
+            self.private.begin_training()
         if self.epoch_state:
             self.epoch_state.begin_training()
+        if self.private and self.private.saved and not self.private.resumes_within_epoch:
+            self.private.resume()
+
+    def after_epoch_start(self, _: None) -> None:
+        if self.private and self.private.saved:
+            self.private.resume()
+
+    def after_batch(self, _: None) -> None:
+        loop = self.trainer.fit_loop
+        is_last = loop.epoch_loop._is_training_done or (self.trainer.should_stop and loop._can_stop_early)
+        if self.private and not is_last and not loop._should_accumulate():
+            self.private.on_boundary(is_within_epoch=True)
+
+    def after_epoch(self, _: None) -> None:
+        if self.private:
+            self.private.on_boundary(is_within_epoch=False)
 
     def after_dump(self, checkpoint: dict[str, Any]) -> None:
         is_wanted = self.is_after_epoch and "optimizer_states" in checkpoint
@@ -129,28 +172,23 @@ class Fit:
 
     @guarded
     def restore_directories(self, checkpoint: dict[str, Any]) -> None:
-        """ModelCheckpoint forgets its best score if its directory differs from that in the save."""
         states = checkpoint.get("callbacks") or {}
         for saver in self.savers():
             if self.call.save and states.get(saver.state_key):
-                state = rebase(states[saver.state_key], self.call.save["root"], facts.ROOT)
-                if id(saver) not in self.own_directories:
-                    if self.call.rank == 0 and saver.dirpath:
-                        link_directory(str(saver.dirpath), str(state["dirpath"]))
-                    saver.dirpath = state["dirpath"]
-                elif self.call.rank == 0:
-                    copy_kept_saves(state, str(saver.dirpath))
-                states[saver.state_key] = rebase(state, str(state["dirpath"]), str(saver.dirpath))
-                states[saver.state_key]["dirpath"] = saver.dirpath  # the script may have assigned a Path
+                root, is_named = self.call.save["root"], id(saver) in self.own_directories
+                states[saver.state_key] = adopt_directory(
+                    saver, states[saver.state_key], root, is_named, self.call.rank
+                )
 
     def report_loaded(self) -> None:
         trainer = self.trainer
         size = getattr(trainer.train_dataloader, "batch_size", None)
         batch = size * trainer.accumulate_grad_batches * trainer.world_size if isinstance(size, int) else None
         places = [str(each.dirpath) for each in self.savers() if each.dirpath]
-        self.call.loaded(
-            trainer.lightning_module, trainer.global_step, trainer.estimated_stepping_batches, batch, places
-        )
+        step = self.call.save["step"] if self.call.save and self.call.is_private else trainer.global_step
+        self.call.loaded(trainer.lightning_module, step, trainer.estimated_stepping_batches, batch, places)
+        if trainer.loggers and self.call.rank == 0:
+            self.call.note(logs=logs.describe_positions(trainer))
 
     def read_loss(self, outputs: Any) -> float | None:
         loss = outputs.get("loss") if isinstance(outputs, dict) else outputs
@@ -162,7 +200,7 @@ class Fit:
         call, step = self.call, self.trainer.global_step
         if step == (call.first_step if call.step is None else call.step):
             return  # it accumulates gradients
-        if call.step is None and call.rank == 0 and call.earlier_result is None:
+        if call.step is None and call.rank == 0 and not (call.save and call.earlier_result):
             logs.begin_rows(self.trainer)
         if call.step is None and call.save:
             # ModelCheckpoint never deletes the save that this names, so each restart would leave one more behind.
@@ -181,6 +219,8 @@ class Fit:
             self.on_batch_end(arguments[0])
         elif name == "on_train_start":
             self.report_loaded()
+        elif name == "on_train_end" and self.private:
+            self.private.end_training()
         elif name == "on_fit_start" and call.save:
             trainer.should_stop |= any(each.stopped_epoch for each in trainer.early_stopping_callbacks)
         elif name == "on_fit_end" and call.first_step is None:  # its save had finished
@@ -192,7 +232,9 @@ class Fit:
 
     @guarded
     def after_hook(self) -> None:
-        self.call.settle()  # only now, because one hook may write both the best save and the last
+        """One hook may write both the best save and the last. With private saves, the next boundary answers."""
+        if not (self.private and self.private.can_all_save()):
+            self.call.settle()
 
     def count_coming_rows(self) -> int:
         """Lightning logs the metrics of a step or an epoch after the hook in which ModelCheckpoint saves."""
@@ -203,17 +245,19 @@ class Fit:
         return int(self.hook == "on_train_epoch_end" and any(each.on_epoch for each in metas))
 
     @guarded
-    def on_saved(self, path: Any, is_full: bool) -> None:
+    def on_saved(self, path: Any, is_full: bool, **fields: Any) -> None:
         trainer = self.trainer
         progress = trainer.fit_loop.epoch_loop.batch_progress
         is_within_epoch = 0 < progress.current.ready < trainer.num_training_batches and not progress.is_last_batch
-        fields: dict[str, Any] = {"root": facts.ROOT, **({"is_within_epoch": True} if is_within_epoch else {})}
+        fields.update({"root": facts.ROOT, **({"is_within_epoch": True} if is_within_epoch else {})})
         if self.strings:
             fields["strings"] = self.strings
         if is_full and trainer.loggers and self.call.rank == 0:
             fields["logs"] = logs.describe_positions(trainer, self.count_coming_rows())
         has_full = not all(each.save_weights_only for each in self.savers())
-        self.call.saved(os.fspath(path), trainer.global_step, trainer.lightning_module, is_full, has_full, **fields)
+        step, model = trainer.global_step, trainer.lightning_module
+        if self.call.saved(os.fspath(path), step, model, is_full, has_full, **fields) and self.private:
+            self.private.note_checkpoint(os.fspath(path))
         obstacle = self.find_obstacle(os.fspath(path)) if is_full and self.call.rank == 0 else ""
         if obstacle:
             facts.warn(f"a restart cannot resume, because {obstacle}")
@@ -228,6 +272,11 @@ class Fit:
         scalars = [(key, float(each)) for key, each in self.trainer.callback_metrics.items() if each.numel() == 1]
         metrics = {key: each for key, each in scalars[:KEPT_METRICS] if math.isfinite(each)}
         self.call.finished(self.trainer.lightning_module, {"metrics": metrics})
+
+    @guarded
+    def end(self) -> None:
+        if self.private:
+            self.private.end()
 
 
 @guarded
@@ -257,6 +306,28 @@ def follow(owner: Any, name: str, action: Callable[[Fit, Any], None]) -> None:
     setattr(owner, name, adapted_method)
 
 
+def makes_private_saves() -> bool:
+    return any(fit.call.saves_on_request for fit in list(fits.values()))
+
+
+def adapt_loops(loops: Any) -> None:
+    begin_epoch = loops._FitLoop.on_advance_start
+
+    @functools.wraps(begin_epoch)
+    def adapted_begin_epoch(loop: Any) -> None:
+        """A save within an epoch has the effects of on_train_epoch_start."""
+        fit = fits.get(id(loop.trainer))
+        if not (fit and fit.private and fit.private.resumes_within_epoch):
+            begin_epoch(loop)
+
+    loops._FitLoop.on_advance_start = adapted_begin_epoch
+    follow(loops._TrainingEpochLoop, "on_run_start", Fit.after_epoch_start)
+    follow(loops._TrainingEpochLoop, "on_advance_end", Fit.after_batch)
+    follow(loops._FitLoop, "on_advance_end", Fit.after_epoch)
+    loaders.watch(makes_private_saves)
+    watch_files()
+
+
 def adapt(module: Any) -> None:
     package = sys.modules[module.__name__.rsplit(".", 2)[0]]
     trainer_class, hooks = module.Trainer, module.call
@@ -284,21 +355,27 @@ def adapt(module: Any) -> None:
             fits[id(trainer)], fit.is_loading = fit, True
             try:
                 result = run(trainer, *words, **options)
+                fit.finish()
             except Exception:
                 fit.on_error()
                 raise
             finally:
                 del fits[id(trainer)]
-            fit.finish()
+                fit.end()
             return result
 
     @functools.wraps(restore)
     def adapted_restore(self: Any, *words: Any, **options: Any) -> Any:
         bound, fit = inspect.signature(restore).bind(self, *words, **options), fits.get(id(self.trainer))
-        if fit and fit.is_loading:  # a callback may run another loop within the call
-            fit.is_loading = False
-            guarded(fit.choose)(bound)
-        return restore(*bound.args, **bound.kwargs)
+        if not (fit and fit.is_loading):  # a callback may run another loop within the call
+            return restore(*bound.args, **bound.kwargs)
+        fit.is_loading = False
+        guarded(fit.choose)(bound)
+        if fit.private and fit.call.is_private:
+            fit.private.prepare_resume(set(fit.own_directories))
+        is_watched = fit.private and bound.arguments.get("checkpoint_path")
+        with fit.private.watching_load() if fit.private and is_watched else contextlib.nullcontext():
+            return restore(*bound.args, **bound.kwargs)
 
     @functools.wraps(load_states)
     def adapted_load_states(trainer: Any, checkpoint: Any, *words: Any, **options: Any) -> Any:
@@ -336,3 +413,5 @@ def adapt(module: Any) -> None:
         follow(connector, "dump_checkpoint", Fit.after_dump)
         follow(module._FitLoop, "on_run_start", Fit.after_train_start)
         logs.adapt(package)
+        if facts.PRIVATE_ROOT:
+            adapt_loops(package.loops)

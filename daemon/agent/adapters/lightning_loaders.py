@@ -1,0 +1,180 @@
+"""The position of Lightning's training data within an epoch. loop_loaders.py repeats the order of each DataLoader.
+
+A position is part of a private save:
+    iterators  For each loader: its number of batches, a checksum of their indices, and the draws of its first batch
+               and of its creation.
+    combined   The counters of Lightning's iterator over all loaders.
+    fetcher    The counters of the data fetcher, and the batch that it has read ahead.
+"""
+
+from __future__ import annotations
+
+import array
+import contextlib
+import functools
+import sys
+import weakref
+import zlib
+from typing import Any, Callable
+
+from . import loop_hooks
+from . import loop_loaders as loaders
+from .guards import guarded
+from .lightning_attributes import unwrap_sampler
+from .lightning_classes import is_of_class, pick
+from .loop_changes import Misfit
+from .loop_kinds import SIMPLE_TYPES
+from .loop_tensors import get_random_states, set_random_states
+
+COMBINED_FIELDS, FETCHER_FIELDS = ("_idx", "_consumed"), ("fetched", "done", "batches")
+DATASET_DEPTH, MOST_PARTS = 5, 64
+
+forked: weakref.WeakKeyDictionary[Any, Any] = weakref.WeakKeyDictionary()  # each iterator's data set at its creation
+sums: weakref.WeakKeyDictionary[Any, Any] = weakref.WeakKeyDictionary()  # the CRC of its indices up to each batch
+
+
+def outline(x: Any, depth: int = DATASET_DEPTH) -> Any:
+    """It differs after an assignment to a data set or to one of its parts, such as a transform."""
+    if type(x) in SIMPLE_TYPES:
+        return repr(x) if type(x) is float else x
+    if isinstance(x, sys.modules["torch"].Tensor):
+        return id(x), x.is_inference() or x._version
+    parts = x if type(x) in (list, tuple, dict) else getattr(x, "__dict__", ())
+    is_model = is_of_class(x, "LightningModule", "Trainer")
+    if not depth or is_model or not 0 < len(parts) <= MOST_PARTS or isinstance(x, (type, type(sys))):
+        return id(x), len(parts)
+    return [outline(each, depth - 1) for each in (parts.values() if isinstance(parts, dict) else parts)]
+
+
+def outline_loader(loader: Any) -> Any:
+    return outline((loader.dataset, loader.collate_fn, loader.worker_init_fn))
+
+
+def has_hidden_sampler(loader: Any) -> bool:
+    """Under DDP, Lightning wraps a sampler in a data set, where loop_loaders.py does not look for state."""
+    inner = unwrap_sampler(loader.sampler)
+    is_stateless = loaders.package_of(inner) == "torch" and getattr(inner, "generator", None) is None
+    return inner is not loader.sampler and not is_stateless
+
+
+def find_lasting_obstacle(trainer: Any) -> str:
+    """Why no epoch can be resumed from its middle, or ""."""
+    loop, data = trainer.fit_loop, sys.modules["torch"].utils.data
+    if trainer.reload_dataloaders_every_n_epochs:
+        return "it reloads its data in each epoch"
+    if type(loop._data_fetcher).__name__ != "_PrefetchDataFetcher":
+        return "its training_step() takes dataloader_iter"
+    for loader in loop._combined_loader.flattened:
+        if type(loader).__iter__ is not data.DataLoader.__iter__ or hasattr(loader, "state_dict"):
+            return f"its training data is a {type(loader).__name__}, whose position cannot be saved"
+        if isinstance(loader.dataset, data.IterableDataset) and not loader.num_workers:
+            return "it reads an IterableDataset without workers"
+        if has_hidden_sampler(loader):
+            return "Lightning distributes a sampler that has its own state"
+    return ""
+
+
+def iterators_of(trainer: Any) -> list[Any]:
+    return trainer.fit_loop._combined_loader._iterator.iterators
+
+
+def can_describe(trainer: Any) -> bool:
+    """New workers would get the present data set, while those of this epoch have it as it was at their start."""
+    return not find_lasting_obstacle(trainer) and all(
+        loaders.is_resumable(each)
+        and each in loaders.creations
+        and (not each._num_workers or forked.get(each) == outline_loader(loaders.creations[each][0]))
+        for each in iterators_of(trainer)
+    )
+
+
+def without_generators(fields: Any) -> Any:
+    return fields and (fields[0], [state for _, state in fields[1]])
+
+
+def with_generators(fields: Any, owner: Any, sampler: Any) -> Any:
+    """A draw names its generators by their order."""
+    generators = [each for each, _ in loaders.Draw(*loaders.take_draw(owner, sampler)).generators]
+    return fields and (fields[0], list(zip(generators, fields[1])))
+
+
+def sum_order(iterator: Any) -> int:
+    """Workers have been given more indices than those of the finished batches."""
+    return sum(sums.get(iterator, ())[iterator._num_yielded - 1 : iterator._num_yielded])
+
+
+def describe_position(trainer: Any) -> dict[str, Any]:
+    loop, iterators = trainer.fit_loop, []
+    for iterator in iterators_of(trainer):
+        count, first_batch, (_, creation) = loaders.describe(iterator, is_new=True)
+        iterators.append((count, sum_order(iterator), without_generators(first_batch), without_generators(creation)))
+    combined, fetcher = pick(loop._combined_loader._iterator, COMBINED_FIELDS), pick(loop._data_fetcher, FETCHER_FIELDS)
+    return {"iterators": iterators, "combined": combined, "fetcher": fetcher}
+
+
+def restore_position(trainer: Any, position: dict[str, Any]) -> None:
+    """Call this after the script's state is restored, so that the workers get the saved data set. Raises Misfit."""
+    loop, states = trainer.fit_loop, get_random_states()
+    for at, loader in enumerate(loop._combined_loader.flattened):
+        count, checksum, first_batch, creation = position["iterators"][at]
+        iterators_of(trainer)[at] = iterator = loaders.make_blank()
+        first_batch = with_generators(first_batch, None, loader._index_sampler)
+        creation = with_generators(creation, loader, loader._index_sampler)
+        loaders.restore(iterator, count, first_batch, (loader, creation))
+        if sum_order(iterator) != checksum:
+            raise Misfit("its sampler does not repeat the order of the saved epoch")
+    vars(loop._combined_loader._iterator).update(position["combined"])
+    vars(loop._data_fetcher).update(position["fetcher"])
+    set_random_states(states)
+
+
+@guarded
+def note_creation(iterator: Any, loader: Any) -> None:
+    if loader.num_workers:
+        forked[iterator] = outline_loader(loader)
+    if not loop_hooks.current.hooks:
+        loaders.note_creation(iterator, loader)
+
+
+@guarded
+def note_batch(iterator: Any) -> None:
+    if not loop_hooks.current.hooks:
+        loaders.note_batch(iterator)
+
+
+def note_indices(iterator: Any, indices: Any) -> None:
+    """Only integers count."""
+    known, data = sums.setdefault(iterator, array.array("L")), b""
+    with contextlib.suppress(TypeError, OverflowError):
+        data = array.array("q", indices if type(indices) is list else [indices]).tobytes()
+    known.append(zlib.crc32(data, known[-1] if known else 0))
+
+
+@functools.lru_cache(maxsize=None)
+def watch(is_wanted: Callable[[], bool]) -> None:
+    """Lightning creates the iterators of the first epoch before the hooks of loop_hooks.py are active."""
+    owner = sys.modules[loaders.MODULE]._BaseDataLoaderIter
+
+    def precede(name: str, observe: Callable[..., None]) -> None:
+        method = getattr(owner, name)
+
+        @functools.wraps(method)
+        def adapted_method(*words: Any, **options: Any) -> Any:
+            if is_wanted():
+                observe(*words, **options)
+            return method(*words, **options)
+
+        setattr(owner, name, adapted_method)
+
+    next_index = owner._next_index
+
+    @functools.wraps(next_index)
+    def adapted_next_index(iterator: Any) -> Any:
+        indices = next_index(iterator)
+        if is_wanted():
+            note_indices(iterator, indices)
+        return indices
+
+    owner._next_index = adapted_next_index
+    precede("__init__", note_creation)
+    precede("__next__", note_batch)
