@@ -192,9 +192,9 @@ class Saves(Case):
         self.assertEqual(describe_files(job), describe_files(plain))
         return last
 
-    def assert_exact(self, *words, saves=(3, 9), steps=None, **options):
+    def assert_exact(self, *words, saves=(3, 9), steps=None, lag=None, **options):
         """A save is due after each of the batches `saves`, and a crash follows it. Returns the last attempt."""
-        job, lag = self.new_job(), options.get("ranks", 1)
+        job, lag = self.new_job(), lag or options.get("ranks", 1)
         attempts = [self.disturb(job, {at: "save", at + lag + 1: "crash"}, *words, **options) for at in saves]
         attempts.append(self.assert_as_plain(job, *words, **options))
         reasons = [each.field("unsaved", "text") for each in attempts]
@@ -302,6 +302,56 @@ class Saves(Case):
 
         self.assert_exact(Loading)
 
+    def test_persistent_workers_continue_their_random_numbers(self):
+        class Persistent(Model):
+            def train_dataloader(self):
+                return DataLoader(self.data, 4, shuffle=True, num_workers=2, persistent_workers=True)
+
+            def val_dataloader(self):
+                return DataLoader(self.data.points, 12, num_workers=1, persistent_workers=True)
+
+        self.assert_exact(Persistent, saves=(3, 9, 14))
+        self.assert_exact(Persistent, saves=(6, 14), lag=2, num_sanity_val_steps=0)
+
+    def test_persistent_workers_with_other_state_prevent_private_saves(self):
+        class Noisy(Points):
+            def __init__(self):
+                super().__init__()
+                self.generator = numpy.random.default_rng(0)
+
+            def __getitem__(self, index):
+                return self.points[index] + self.generator.random()
+
+        class Training(Model):
+            def train_dataloader(self):
+                return DataLoader(Noisy(), 4, num_workers=1, persistent_workers=True)
+
+        class Validating(Model):
+            def val_dataloader(self):
+                return DataLoader(self.data, 12, num_workers=1, persistent_workers=True)
+
+        class Changing(Training):
+            def train_dataloader(self):
+                return DataLoader(self.data, 4, num_workers=1, persistent_workers=True)
+
+            def on_train_batch_end(self, *_):
+                self.data.noise += 1
+
+        self.assert_declined("changes a data set", Training)
+        self.assert_declined("changes a data set", Changing)
+        self.assert_declined("validation has persistent workers", Validating)
+
+    def test_a_later_checkpoint_is_used_unless_it_lacks_state(self):
+        def script(kind, **options):
+            if "waferd_adapters" in sys.modules:
+                importlib.import_module("waferd_adapters.private_saves").least_interval = lambda *_: 10**5
+            return fit(kind, **options)
+
+        for kind, options, step in (Model, {}, 6), (Counting, {}, 3), (Model, {"val_check_interval": 3}, 3):
+            job = self.new_job()
+            self.disturb(job, {3: "save", 8: "crash"}, kind, script=script, **options)
+            self.assertEqual(job.run(script, kind, **options).loaded, [step])
+
     def test_a_stream_with_a_worker(self):
         self.assert_exact(Streaming)
 
@@ -390,10 +440,6 @@ class Saves(Case):
         self.assertEqual(self.assert_as_plain(self.job).loaded, [9])
 
     def test_what_cannot_be_exact_is_declined(self):
-        class Persistent(Model):
-            def train_dataloader(self):
-                return DataLoader(self.data, 4, num_workers=1, persistent_workers=True)
-
         class Unread(Streaming):
             workers = 0
 
@@ -411,7 +457,6 @@ class Saves(Case):
         class Strategy(lightning.strategies.SingleDeviceStrategy):
             pass
 
-        self.assert_declined("persistent workers", Persistent)
         self.assert_declined("IterableDataset without workers", Unread)
         self.assert_declined("replaces an optimizer", Replacing)
         self.assert_declined("model.file", Writing)

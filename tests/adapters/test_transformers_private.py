@@ -328,12 +328,19 @@ class Private(Case):
             def on_step_end(self, args, state, control, **_):
                 vars(self).setdefault("parts", [(each for each in threading.enumerate())])
 
+        class Opening(TrainerCallback):
+            file = None
+
+            def on_epoch_begin(self, args, state, control, **_):
+                self.file = open(os.devnull, "w")  # noqa: SIM115
+
         def handle_signal():
             signal.raise_signal(signal.SIGUSR1)
             due()
 
         self.assert_declined("Counting_.*numbers cannot be saved", callbacks=[Counting])
         self.assert_declined("creates Locking_.*parts", callbacks=[Locking])
+        self.assert_declined("Opening_.*file", callbacks=[Opening])
         self.assert_declined("ignore_data_skip", ignore_data_skip=True)
         if RELEASE >= (4, 38):
             self.assert_declined("persistent workers", dataloader_num_workers=1, dataloader_persistent_workers=True)

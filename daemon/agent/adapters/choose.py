@@ -242,7 +242,7 @@ def is_private_usable(case: Case, save: Fact) -> bool:
 
 def is_private_better(case: Case, private: Fact, own: Fact) -> bool:
     """The library's save lacks the script's state, so an older private save may be worth a minute of training."""
-    is_inexact = private.get("has_own_state") or own.get("is_within_epoch")
+    is_inexact = private.get("has_own_state") or own.get("is_inexact")
     is_near = own["step"] != UNKNOWN_STEP and own["seconds"] - private["seconds"] <= EXACT_SECONDS
     is_wanted = own.get("is_requested") or case.past.result is not None  # by a stop, or as the call's result
     return private["step"] >= own["step"] or bool(is_inexact and is_near and not is_wanted)

@@ -2,7 +2,7 @@
 
 A position is part of a private save:
     iterators  For each loader: its number of batches, a checksum of their indices, and the draws of its first batch
-               and of its creation.
+               and of its creation. With persistent workers, their states take the place of the first draw.
     combined   The counters of Lightning's iterator over all loaders.
     fetcher    The counters of the data fetcher, and the batch that it has read ahead.
 """
@@ -17,37 +17,20 @@ import weakref
 import zlib
 from typing import Any, Callable
 
+from . import lightning_workers as workers
 from . import loop_hooks
 from . import loop_loaders as loaders
 from .guards import guarded
 from .lightning_attributes import unwrap_sampler
-from .lightning_classes import is_of_class, pick
+from .lightning_classes import pick
+from .lightning_workers import outline_loader
 from .loop_changes import Misfit
-from .loop_kinds import SIMPLE_TYPES
 from .loop_tensors import get_random_states, set_random_states
 
 COMBINED_FIELDS, FETCHER_FIELDS = ("_idx", "_consumed"), ("fetched", "done", "batches")
-DATASET_DEPTH, MOST_PARTS = 5, 64
 
 forked: weakref.WeakKeyDictionary[Any, Any] = weakref.WeakKeyDictionary()  # each iterator's data set at its creation
 sums: weakref.WeakKeyDictionary[Any, Any] = weakref.WeakKeyDictionary()  # the CRC of its indices up to each batch
-
-
-def outline(x: Any, depth: int = DATASET_DEPTH) -> Any:
-    """It differs after an assignment to a data set or to one of its parts, such as a transform."""
-    if type(x) in SIMPLE_TYPES:
-        return repr(x) if type(x) is float else x
-    if isinstance(x, sys.modules["torch"].Tensor):
-        return id(x), x.is_inference() or x._version
-    parts = x if type(x) in (list, tuple, dict) else getattr(x, "__dict__", ())
-    is_model = is_of_class(x, "LightningModule", "Trainer")
-    if not depth or is_model or not 0 < len(parts) <= MOST_PARTS or isinstance(x, (type, type(sys))):
-        return id(x), len(parts)
-    return [outline(each, depth - 1) for each in (parts.values() if isinstance(parts, dict) else parts)]
-
-
-def outline_loader(loader: Any) -> Any:
-    return outline((loader.dataset, loader.collate_fn, loader.worker_init_fn))
 
 
 def has_hidden_sampler(loader: Any) -> bool:
@@ -81,11 +64,19 @@ def iterators_of(trainer: Any) -> list[Any]:
 def can_describe(trainer: Any) -> bool:
     """New workers would get the present data set, while those of this epoch have it as it was at their start."""
     return not find_lasting_obstacle(trainer) and all(
-        loaders.is_resumable(each)
-        and each in loaders.creations
-        and (not each._num_workers or forked.get(each) == outline_loader(loaders.creations[each][0]))
+        each in workers.watched
+        or (
+            loaders.is_resumable(each)
+            and each in loaders.creations
+            and (not each._num_workers or forked.get(each) == outline_loader(loaders.creations[each][0]))
+        )
         for each in iterators_of(trainer)
     )
+
+
+def has_persistent_workers(trainer: Any) -> bool:
+    """Their states for the next epoch are unknown until it begins, so such a training is saved only within an epoch."""
+    return any(getattr(each, "persistent_workers", False) for each in trainer.fit_loop._combined_loader.flattened)
 
 
 def without_generators(fields: Any) -> Any:
@@ -105,9 +96,14 @@ def sum_order(iterator: Any) -> int:
 
 def describe_position(trainer: Any) -> dict[str, Any]:
     loop, iterators = trainer.fit_loop, []
-    for iterator in iterators_of(trainer):
-        count, first_batch, (_, creation) = loaders.describe(iterator, is_new=True)
-        iterators.append((count, sum_order(iterator), without_generators(first_batch), without_generators(creation)))
+    for loader, iterator in zip(loop._combined_loader.flattened, iterators_of(trainer)):
+        if loader.persistent_workers:
+            found = workers.workers_of(loader, may_draw=True)
+            count, first, creation = iterator._num_yielded, found.read_states(), found.draw
+        else:
+            count, first_batch, (_, creation) = loaders.describe(iterator, is_new=True)
+            first = without_generators(first_batch)
+        iterators.append((count, sum_order(iterator), first, without_generators(creation)))
     combined, fetcher = pick(loop._combined_loader._iterator, COMBINED_FIELDS), pick(loop._data_fetcher, FETCHER_FIELDS)
     return {"iterators": iterators, "combined": combined, "fetcher": fetcher}
 
@@ -116,11 +112,13 @@ def restore_position(trainer: Any, position: dict[str, Any]) -> None:
     """Call this after the script's state is restored, so that the workers get the saved data set. Raises Misfit."""
     loop, states = trainer.fit_loop, get_random_states()
     for at, loader in enumerate(loop._combined_loader.flattened):
-        count, checksum, first_batch, creation = position["iterators"][at]
-        iterators_of(trainer)[at] = iterator = loaders.make_blank()
-        first_batch = with_generators(first_batch, None, loader._index_sampler)
+        count, checksum, first, creation = position["iterators"][at]
         creation = with_generators(creation, loader, loader._index_sampler)
-        loaders.restore(iterator, count, first_batch, (loader, creation))
+        if loader.persistent_workers:
+            iterators_of(trainer)[at] = iterator = workers.restart(loader, creation, first, count)
+        else:
+            iterators_of(trainer)[at] = iterator = loaders.make_blank()
+            loaders.restore(iterator, count, with_generators(first, None, loader._index_sampler), (loader, creation))
         if sum_order(iterator) != checksum:
             raise Misfit("its sampler does not repeat the order of the saved epoch")
     vars(loop._combined_loader._iterator).update(position["combined"])
@@ -178,3 +176,4 @@ def watch(is_wanted: Callable[[], bool]) -> None:
     owner._next_index = adapted_next_index
     precede("__init__", note_creation)
     precede("__next__", note_batch)
+    workers.watch(is_wanted, lambda iterator: sums.pop(iterator, None))

@@ -21,7 +21,8 @@ from .history import save_name
 from .lightning_classes import callbacks_of, pick
 from .lightning_loads import Load
 from .lightning_paths import PATH_FIELDS, adopt_directory
-from .lightning_state import TrainerState, find_roots
+from .lightning_state import TrainerState, find_roots, loaders_of
+from .lightning_workers import is_running
 from .loop_changes import Capture
 from .loop_level import explain
 from .loop_tensors import get_random_states, set_random_states
@@ -129,8 +130,13 @@ class FitSaves(PrivateSaves):
         }
 
     def check(self, found: Capture) -> None:
-        """A restart does not repeat on_train_epoch_start, which may have opened a file for its epoch."""
-        super().check(found._replace(unsaved=found.unsaved + found.inert))
+        """lightning_workers.py has checked the persistent workers of the trainer's own loaders."""
+        with self.state.held():
+            owners = {path: self.state.started().objects.get(path[:-1]) for path in found.unsaved}
+        known = set(map(id, loaders_of(self.trainer)))
+        idle = [path for path, each in owners.items() if id(each) in known or not is_running(each)]
+        unsaved = [path for path in owners if not (path[-1] == "persistent_workers" and path in idle)]
+        super().check(found._replace(unsaved=unsaved))
 
     def forget_library_saves(self) -> None:
         super().forget_library_saves()
@@ -166,6 +172,8 @@ class FitSaves(PrivateSaves):
         if self.declines_requests or not is_able:
             self.decline_request(facts.is_save_requested())
         if not is_able or step in (self.step, call.first_step):  # manual optimization need not step in each batch
+            return
+        if not is_within_epoch and loaders.has_persistent_workers(self.trainer):
             return
         is_requested = not self.declines_requests and call.is_save_due(step)
         is_overdue, is_due = call.is_overdue(step), self.is_due(step)

@@ -11,6 +11,8 @@ import time
 from typing import Any, Iterator
 
 from .lightning_classes import PACKAGES, callbacks_of, is_of_class, pick
+from .lightning_loaders import find_lasting_obstacle, has_persistent_workers
+from .lightning_workers import is_running, workers_of
 from .loop_kinds import SHARDED, SIMPLE_TYPES, derives_from, get_state, is_project_module, set_state
 from .loop_start import Unsavable
 from .plain_data import NUMBERS
@@ -46,9 +48,14 @@ def schedulers_of(trainer: Any) -> list[Any]:
     return [each.scheduler for each in trainer.lr_scheduler_configs]
 
 
+def validation_loaders(trainer: Any) -> list[Any]:
+    combined = trainer.fit_loop.epoch_loop.val_loop._combined_loader
+    return [] if combined is None else combined.flattened
+
+
 def loaders_of(trainer: Any) -> list[Any]:
-    loops = trainer.fit_loop, trainer.fit_loop.epoch_loop.val_loop
-    return [each for loop in loops if loop._combined_loader is not None for each in loop._combined_loader.flattened]
+    combined = trainer.fit_loop._combined_loader
+    return [*([] if combined is None else combined.flattened), *validation_loaders(trainer)]
 
 
 def find_roots(trainer: Any) -> Roots:
@@ -63,7 +70,10 @@ def find_roots(trainer: Any) -> Roots:
     loggers = [each for each in trainer.loggers if not is_project_module(type(each).__module__)]
     left_out = [trainer, *loggers, *callbacks_of(trainer, "ProgressBar", "Timer"), *steppers]
     objects.update(trainer=read_settings(trainer)[0], loggers=list(trainer.loggers), steppers=steppers)
-    return Roots(objects, PACKAGES, OPENED, left_out)
+    restored = [
+        name for name, each in objects.items() if type(each).__module__.partition(".")[0] in (*PACKAGES, "builtins")
+    ]
+    return Roots(objects, PACKAGES, OPENED, left_out, restored=tuple(restored))
 
 
 def read_settings(trainer: Any) -> list[dict[str, Any]]:
@@ -152,8 +162,8 @@ class TrainerState:
             return "its optimizer is sharded"
         if any(getattr(trainer.strategy, name, None) for name in ("_ddp_comm_state", "_model_averager")):
             return "its ranks communicate through a hook that has state"
-        if any(getattr(each, "persistent_workers", False) for each in loaders_of(trainer)):
-            return "no save has the state of persistent workers; turn persistent_workers off"
+        if has_persistent_workers(trainer) and find_lasting_obstacle(trainer):
+            return f"it has persistent workers, and {find_lasting_obstacle(trainer)}"
         if trainer.reload_dataloaders_every_n_epochs > 1:
             return "it keeps its reloaded data for several epochs"
         return ""
@@ -173,6 +183,9 @@ class TrainerState:
             "loops": [pick(loop, LOOP_FIELDS) for loop in loops_of(trainer.fit_loop)],
             "settings": list(map(compare_settings, self.settings, read_settings(trainer))),
             "has_validation_data": epoch_loop.val_loop._combined_loader is not None,
+            "validation_workers": [
+                is_running(each) and bool(workers_of(each, False)) for each in validation_loaders(trainer)
+            ],
             "optimizers": [describe_optimizer(each, names) for each in optimizers_of(trainer)],
             "schedulers": [each.state_dict() for each in schedulers_of(trainer)],
             "scaler": scaler and get_state(scaler),
@@ -189,6 +202,9 @@ class TrainerState:
             trainer.validating = True
             loop.setup_data()
             trainer.training = True
+        for loader, has_started in zip(validation_loaders(trainer), saved["validation_workers"]):
+            if has_started and not is_running(loader):
+                iter(loader)  # only the first pass draws a seed
 
     def restore(self, saved: dict[str, Any]) -> None:
         """After the script's state is restored, because that may add parameters and metrics to the model."""

@@ -250,8 +250,7 @@ class Fit:
         progress = trainer.fit_loop.epoch_loop.batch_progress
         is_within_epoch = 0 < progress.current.ready < trainer.num_training_batches and not progress.is_last_batch
         fields.update({"root": facts.ROOT, **({"is_within_epoch": True} if is_within_epoch else {})})
-        if self.strings:
-            fields["strings"] = self.strings
+        fields.update({"strings": self.strings} if self.strings else {"is_inexact": True})
         if is_full and trainer.loggers and self.call.rank == 0:
             fields["logs"] = logs.describe_positions(trainer, self.count_coming_rows())
         has_full = not all(each.save_weights_only for each in self.savers())

@@ -168,8 +168,12 @@ class PrivateSaves(Writer):
         return {**contents, "library": library, "files": rows, "gone": self.files.plan_gone()}
 
     def check(self, found: Capture) -> None:
-        """Raises Unsavable unless a resume would have all that the training has changed."""
+        """Raises Unsavable unless a resume would have all that the training has changed.
+
+        A restart does not repeat the start of the epoch, at which the script may have opened a file.
+        """
         unsaved = [path for path in found.unsaved if path[1:] != (".0",)]  # only its comprehension reads that iterator
+        unsaved += [path for path in found.inert if path[0] not in self.restored_roots]
         if unsaved:
             raise Unsavable(f"{list_names(unsaved, most=3)} cannot be saved")
 

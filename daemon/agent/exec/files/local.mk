@@ -44,7 +44,7 @@ adapter_sources = daemon/agent/adapters/__init__.py daemon/agent/adapters/call.p
   daemon/agent/adapters/lightning_logs.py daemon/agent/adapters/lightning_paths.py \
   daemon/agent/adapters/lightning_classes.py daemon/agent/adapters/lightning_loaders.py \
   daemon/agent/adapters/lightning_loads.py daemon/agent/adapters/lightning_saves.py \
-  daemon/agent/adapters/lightning_state.py \
+  daemon/agent/adapters/lightning_state.py daemon/agent/adapters/lightning_workers.py \
   daemon/agent/adapters/plain_data.py \
   daemon/agent/adapters/history.py daemon/agent/adapters/loads.py daemon/agent/adapters/ranks.py \
   daemon/agent/adapters/record.py daemon/agent/adapters/reporter.py daemon/agent/adapters/tensors.py \
