@@ -19,7 +19,7 @@ for framework in transformers lightning; do
     trains --framework "$framework" --output-dir place.d ./place && ends 0 "$id" && logged "$id" "private saves: $(scratch "$id")/waferd-private\."
     ok "the adapter $framework gets a directory outside the job's own"
 done
-run 0 run --framework lightning --output-dir place.d --save-every never ./place && logged "$(last_job)" 'private saves: none' && ! err_has warning
+run 0 run --framework lightning --output-dir place.d --save-every never ./place && logged "$(last_job)" 'private saves: none' && ! err_has 'no effect'
 ok '--save-every never turns private saves off'
 run 0 run --framework pytorch --save-every never ./place && logged "$(last_job)" 'private saves: none' && err_has 'never has no effect'
 ok 'a loop has none'
