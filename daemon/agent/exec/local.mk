@@ -49,6 +49,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor/launch_hint.c \
   daemon/agent/exec/supervisor/loop.c \
   daemon/agent/exec/supervisor/move.c \
+  daemon/agent/exec/supervisor/private.c \
   daemon/agent/exec/supervisor/provisional.c \
   daemon/agent/exec/supervisor/result.c \
   daemon/agent/exec/supervisor/resume.c \

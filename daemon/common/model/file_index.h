@@ -3,8 +3,10 @@
  * A piece is an immutable object in the vault: part of a large file, or many small files. An extent
  * is a range of a piece. Checkpoints of one job share pieces.
  *
- * An index describes three views of the job's directory: as it is (the tree), as it was at the
- * latest complete save, and as it was at the save before. A path has one entry for each version.
+ * An index describes views of the job's directory: as it is (the tree), and as it was at the latest
+ * complete save. A path has one entry for each version. The third view has the private saves of the
+ * job's adapter, or in an older index the directory at the save before. Every release keeps the
+ * pieces of that view, and none exports or restores it as the job's files.
  *
  * Errors  0, or a negative errno with the reason in `diag` */
 #ifndef WAFERD_MODEL_FILE_INDEX_H
@@ -15,13 +17,14 @@
 #include "base/digest.h"
 #include "files.pb-c.h"
 
-#define PIECE_BYTES_MAX  (16 << 20)
-#define SMALL_FILE_BYTES (1 << 20) /* smaller files share a piece */
-#define INDEX_PATH_BYTES 4000
-#define INDEX_BYTES_MAX  (INT64_C(2) << 30)
-#define OWN_DIRECTORY    ".waferd" /* Waferd also adds .waferd-job and waferd-phases.json */
-#define PRIVATE_PREFIX   OWN_DIRECTORY "/private"
-#define PRIVATE_SAVES    "waferd-private" /* see exec/files/private_saves.h */
+#define PIECE_BYTES_MAX      (16 << 20)
+#define SMALL_FILE_BYTES     (1 << 20) /* smaller files share a piece */
+#define INDEX_PATH_BYTES     4000
+#define INDEX_BYTES_MAX      (INT64_C(2) << 30)
+#define OWN_DIRECTORY        ".waferd" /* Waferd also adds .waferd-job and waferd-phases.json */
+#define PRIVATE_PREFIX       OWN_DIRECTORY "/private"
+#define PRIVATE_SAVES        "waferd-private" /* see exec/files/private_saves.h */
+#define PRIVATE_SAVES_PREFIX OWN_DIRECTORY "/" PRIVATE_SAVES
 
 /* Of a save. The values are stored. An older index may have 2, for a guess. */
 enum certainty {
@@ -36,7 +39,8 @@ enum file_flag { /* stored */
                  IN_TREE = 1 << 0,
                  IN_SAVE = 1 << 1,
                  IN_PREVIOUS = 1 << 2,
-                 PART_OF_SAVE = 1 << 3, /* not merely in its view */
+                 IN_PRIVATE = IN_PREVIOUS, /* below PRIVATE_SAVES_PREFIX */
+                 PART_OF_SAVE = 1 << 3,    /* not merely in its view */
                  PART_OF_PREVIOUS = 1 << 4,
                  FILE_OPEN = 1 << 5,       /* for writing, so it may be incomplete */
                  FILE_APPENDED = 1 << 6,   /* it grows at its end, like a log */
@@ -89,6 +93,10 @@ static inline bool file_is_regular(const struct indexed_file *file)
 
 int path_compare(const char *a, const char *b);
 bool path_is_within(const char *path, const char *directory); /* or the same */
+static inline bool file_is_of_private_save(const struct indexed_file *file)
+{
+    return file->flags & IN_PRIVATE && path_is_within(file->path, PRIVATE_SAVES_PREFIX);
+}
 /* Relative, not too long, and without empty, "." or ".." components. */
 bool path_is_safe(const char *path);
 

@@ -43,7 +43,8 @@ bool index_has_same_tree(const struct file_index *a, const struct file_index *b)
 
 bool index_is_same(const struct file_index *a, const struct file_index *b)
 {
-    return index_has_same_save(a, b) && index_has_same_tree(a, b);
+    return index_has_same_save(a, b) && index_has_same_tree(a, b) && is_subset(a, b, IN_PRIVATE) &&
+           is_subset(b, a, IN_PRIVATE);
 }
 
 /* Whether the program has only added files to the resume point. */
@@ -108,6 +109,7 @@ struct checkpoint *checkpoint_free(struct checkpoint *checkpoint)
     free(checkpoint->skip_reason);
     free(checkpoint->changing);
     strings_done(&checkpoint->changed);
+    strings_done(&checkpoint->private_saves);
     free(checkpoint->unstored);
     free(checkpoint->versions);
     free(checkpoint);

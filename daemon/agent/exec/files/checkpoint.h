@@ -18,10 +18,12 @@ struct checkpoint {
     const struct tree *tree;
     struct tree external; /* holds the announced save, if that is elsewhere; owns its root */
     bool has_new_save, is_final;
-    atomic_bool is_fixed;      /* it is a result that no later scan will correct */
-    bool is_unchanged;         /* so it is uploaded only if another host has changes */
-    bool is_awaited;           /* by `wafer ckpt announce` */
-    bool may_skip;             /* see job_files_may_skip() */
+    bool is_private;              /* it is taken only for new private saves */
+    struct strings private_saves; /* the names of those that it has */
+    atomic_bool is_fixed;         /* it is a result that no later scan will correct */
+    bool is_unchanged;            /* so it is uploaded only if another host has changes */
+    bool is_awaited;              /* by `wafer ckpt announce` */
+    bool may_skip;                /* see job_files_may_skip() */
     char *_Atomic skip_reason; /* the controller has refused it, which ends the upload; or NULL */
     uint64_t round;            /* counts the attempt's checkpoints */
     Wafer__CheckpointReport *report;
@@ -53,7 +55,7 @@ struct checkpoint *checkpoint_free(struct checkpoint *checkpoint); /* always NUL
 /* The entry of `index` that has the same bytes, or NULL. */
 struct indexed_file *index_find_version(const struct file_index *index,
                                         const struct indexed_file *file);
-/* Whether both have the same tree and the same resume point. */
+/* Whether both have the same tree, resume point and private saves. */
 bool index_is_same(const struct file_index *a, const struct file_index *b);
 bool index_has_same_tree(const struct file_index *a, const struct file_index *b);
 bool index_has_same_save(const struct file_index *a, const struct file_index *b);

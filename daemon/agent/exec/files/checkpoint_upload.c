@@ -9,6 +9,7 @@
 #include "exec/files/checkpoint.h"
 #include "io/files.h"
 #include "io/parallel.h"
+#include "model/message.h"
 
 struct chunk { /* the source of one extent */
     struct indexed_file *file;
@@ -205,6 +206,27 @@ static int leave_out_changed(struct upload *upload, struct diag *diag)
     return 0;
 }
 
+/* A private save is of no use without one of its files. Returns whether some were left out. */
+static bool drop_lost_private_saves(struct upload *upload)
+{
+    struct file_index *index = &upload->checkpoint->index;
+    bool has_lost = false;
+
+    for (struct chunk *chunk = upload->chunks; chunk < upload->chunks + upload->count; chunk++) {
+        if (!file_is_of_private_save(chunk->file))
+            continue;
+        has_lost |= chunk->is_lost;
+        chunk->is_lost = false;
+    }
+    if (!has_lost)
+        return false;
+    index_foreach (index, file)
+        if (file_is_of_private_save(file))
+            file->flags = 0;
+    UNSET(index->header, private_step);
+    return true;
+}
+
 /* A file that changed before it could be read keeps its stored version until the next checkpoint.
  */
 static int drop_lost(struct upload *upload, struct diag *diag)
@@ -213,6 +235,8 @@ static int drop_lost(struct upload *upload, struct diag *diag)
     struct checkpoint *checkpoint = upload->checkpoint;
     Wafer__IndexHeader *header = checkpoint->index.header;
 
+    if (drop_lost_private_saves(upload) && checkpoint->is_private)
+        return diag_fail(diag, -ESTALE, "the private save was deleted while it was being copied");
     lose_pairs(upload);
     if (checkpoint->is_fixed && checkpoint->tree->is_users && leave_out_changed(upload, diag) < 0)
         return -ESTALE;

@@ -46,6 +46,7 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
         .attempt = attempt,
         .tree = { .root = attempt->checkpoint_dir,
                   .scratch = attempt->scratch_dir,
+                  .node_dir = attempt->node_dir,
                   .job = start->job,
                   .member = start->gang ? start->gang->member : 0 },
         .saves = { .format = { .globs = globs,
@@ -504,6 +505,7 @@ struct checkpoint *job_files_checkpoint(struct job_files *job_files, const struc
         if (!strstr(job_files->tree.skipped.items[i], ".egg-info"))
             header->environment = text_copy(job_files->tree.skipped.items[i]);
     UNSET(header, succeeded);
+    UNSET(header, private_step);
     SET(header, since_ns, job_files->tree.since_ns);
     SET(header, shared, job_files->is_shared);
     wafer__sharing__free_unpacked(TAKE(header->sharing), NULL);

@@ -422,15 +422,14 @@ static void note_resumed(struct job_files *job_files, int64_t modified_ns)
     store(job_files);
 }
 
-/* Whether the program has not started since the owner chose. */
-static bool has_new_choice(const Wafer__StartJob *start)
+bool sharing_has_new_choice(const Wafer__StartJob *start)
 {
     return start->chosen_saves && start->last_started_us < start->chosen_saves->chosen_us;
 }
 
 bool sharing_starts_over(const Wafer__StartJob *start)
 {
-    return has_new_choice(start) && strcmp(start->chosen_saves->path, NO_SAVE) == 0;
+    return sharing_has_new_choice(start) && strcmp(start->chosen_saves->path, NO_SAVE) == 0;
 }
 
 /* A choice serves later restarts only while the job keeps saving there. Some programs create
@@ -440,7 +439,7 @@ static int follow_owner(struct resumption *self, const struct restart *restart,
 {
     struct job_files *job_files = self->job_files;
     const Wafer__ChosenSaves *order = job_files->attempt->launch->start->chosen_saves;
-    bool is_new = has_new_choice(job_files->attempt->launch->start);
+    bool is_new = sharing_has_new_choice(job_files->attempt->launch->start);
     bool wants_none = strcmp(order->path, NO_SAVE) == 0;
     owned(free) char *chosen = wants_none ? NULL : resolve(&job_files->tree, order->path);
     uint64_t step = 0;
@@ -481,7 +480,7 @@ int sharing_review_choice(struct resumption *self, const struct restart *restart
     if (attempt->first_rank > 0 || !job_files->tree.is_users || is_drill)
         return 0;
     bool has_doubt = is_in_doubt(self, restart, choice);
-    if (has_new_choice(start) || (start->chosen_saves && has_doubt))
+    if (sharing_has_new_choice(start) || (start->chosen_saves && has_doubt))
         return follow_owner(self, restart, choice, ret, diag);
     warn_of_subdirectories(self, restart, choice->path);
     if (!has_doubt || attempt_accepts_directory(attempt, job_files->tree.job))

@@ -47,5 +47,7 @@ bool sharing_doubts_model(const struct file_index *index, const char *path);
 /* List the models of that checkpoint for the job's log, and say how to pass one. */
 void sharing_note_models(struct resumption *self, const struct file_index *index,
                          const char *chosen);
+/* Whether the owner has chosen a save, and the program has not started since. */
+bool sharing_has_new_choice(const Wafer__StartJob *start);
 
 #endif

@@ -35,6 +35,10 @@ struct scan {
 /* Makes `path` relative to the result. */
 static const char *root_of(const struct tree *tree, const char **path)
 {
+    if (tree->node_dir && path_is_within(*path, PRIVATE_SAVES_PREFIX)) {
+        *path += sizeof(OWN_DIRECTORY);
+        return tree->node_dir;
+    }
     if (!tree->private_root || strncmp(*path, PRIVATE_PREFIX "/", sizeof(PRIVATE_PREFIX)) != 0)
         return tree->root;
     *path += sizeof(PRIVATE_PREFIX);

@@ -2,6 +2,7 @@
  *
  * Paths are relative to `root`, which is checkpoint.output_dir or else the private directory. A job
  * with an output directory has its private directory below PRIVATE_PREFIX. Links are not followed.
+ * The paths below PRIVATE_SAVES_PREFIX lead to `node_dir`, and no scan lists them.
  */
 #ifndef WAFERD_EXEC_FILES_TREE_H
 #define WAFERD_EXEC_FILES_TREE_H
@@ -20,7 +21,7 @@
 struct tree {
     uint64_t scratch_limit_bytes;    /* 0: none */
     const char *root, *private_root; /* the second may be NULL */
-    const char *scratch;
+    const char *scratch, *node_dir;  /* likewise */
     uint64_t job;
     uint32_t member;         /* this host */
     bool is_users;           /* `root` is the user's own directory */

@@ -16,6 +16,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "exec/files/private_saves.h"
 #include "exec/isolation/helpers.h"
 #include "exec/output/job_log.h"
 #include "exec/process/tasks.h"
@@ -179,7 +180,8 @@ char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms)
 
 /* ---- files ---- */
 
-/* Files below `directory` that are open but deleted, as tmpfile(3) makes them. */
+/* Files below `directory` that are open but deleted, as tmpfile(3) makes them. The draft of a
+ * revoked private save does not count. */
 static uint64_t unlinked_bytes(const char *directory)
 {
     struct family family = family_find();
@@ -196,6 +198,7 @@ static uint64_t unlinked_bytes(const char *directory)
             struct stat file;
             if (readlinkat(dirfd(list), entry->d_name, target, sizeof(target) - 1) < 0 ||
                 strncmp(target, directory, strlen(directory)) != 0 ||
+                path_is_within(target + strlen(directory), "/" PRIVATE_SAVES) ||
                 fstatat(dirfd(list), entry->d_name, &file, 0) < 0 || file.st_nlink ||
                 map_get(&seen, file.st_ino & INT64_MAX))
                 continue;
@@ -234,7 +237,10 @@ static void measure_scratch(struct usage *usage)
 
     usage->disk.used_bytes = all;
     uint64_t limit = scratch_limit_bytes(usage);
-    if (all > limit && attempt->limits.all_scratch_bytes)
+    if (all > limit && private_saves_revoke(attempt)) { /* a plain run would have none */
+        usage->disk.has_revoked_saves = true;
+        usage->disk.room_bytes = 0; /* so that the next check measures again */
+    } else if (all > limit && attempt->limits.all_scratch_bytes)
         usage->excess = text_format(
             "the host's jobs have reached their scratch limit of %" PRIu64
             " MiB (TMPDIR and WAFER_CKPT_DIR), and this job exceeded its share of %" PRIu64

@@ -27,6 +27,7 @@ struct usage {
         uint64_t free_bytes, room_bytes;    /* of the file system; at least left to the job */
         uint64_t used_bytes, others_bytes;  /* by this job at the last walk; by the other jobs */
         uint64_t grown_bytes;               /* the growth of the file system since that walk */
+        bool has_revoked_saves;             /* the private ones, to stay within the limit */
     } disk;
     char *excess; /* the limit that was exceeded, as a sentence */
 };

@@ -193,6 +193,7 @@ static void on_fact(void *userdata, const struct fact *fact)
         break;
     default: break;
     }
+    private_on_fact(self, fact);
 }
 
 /* A script may load another save before its training, as Lightning's learning-rate finder does.
@@ -264,10 +265,15 @@ void trainer_warn_if_absent(struct supervisor *self)
                  "resume option; a script that sets PYTHONPATH must keep the old value");
 }
 
-void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save)
+void trainer_announce_backup(const struct supervisor *self, const struct checkpoint *checkpoint)
 {
+    const Wafer__IndexedSave *save = checkpoint ? checkpoint->index.header->save : NULL;
+    const char *path = save ? save->path : NULL;
+
+    if (checkpoint && checkpoint->is_private)
+        path = checkpoint->private_saves.items[0] + sizeof(OWN_DIRECTORY);
     if (self->trainer.adapter.directory)
-        adapter_announce_backup(&self->trainer.adapter, save ? save->path : NULL);
+        adapter_announce_backup(&self->trainer.adapter, path);
 }
 
 /* ---- a save before a stop ---- */

@@ -127,6 +127,7 @@ static int take(struct supervisor *self, struct diag *diag)
         job_files_checkpoint(job_files, &save, &described, WRITERS_RUNNING);
     checkpoint->external.root = outside.count ? TAKE(parent) : NULL;
     checkpoint->is_awaited = true;
+    private_carry(self, checkpoint);
     checkpoints_submit(self, checkpoint);
     return 0;
 }

@@ -8,12 +8,14 @@
 #include <string.h>
 
 #include "archive/in_place.h"
+#include "base/duration.h"
 #include "exec/files/cache.h"
 #include "exec/isolation/redirect.h"
 #include "exec/supervisor/state.h"
 #include "model/message.h"
 
 #define KIND(name) WAFER__CHECKPOINT_REPORT__KIND__##name
+#define REST_US    (10 * MINUTE_US)
 enum { STRICT_TRIES = 3, DETECTED_MAX = 2, PARTS_NAMED = 8, CHANGES_NAMED = 100 };
 
 static void prune_cache(struct supervisor *self)
@@ -63,6 +65,19 @@ bool backup_make_room(struct supervisor *self, bool is_announced)
     return true;
 }
 
+bool backup_is_resting(const struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+
+    return backup->count > 0 || (backup->saved_us && boottime_us() - backup->saved_us < REST_US);
+}
+
+static void note_saved(struct backup *backup, const struct checkpoint *checkpoint)
+{
+    if (checkpoint->has_new_save || checkpoint->is_private)
+        backup->saved_us = boottime_us();
+}
+
 void backup_postpone(struct supervisor *self, int64_t now_us)
 {
     self->backup.added_us = now_us;
@@ -87,7 +102,8 @@ void backup_fix_oldest(struct supervisor *self)
 
 /* ---- a restart ---- */
 
-void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from)
+void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from,
+                          const Wafer__ResumeState *state)
 {
     const Wafer__StartJob *start = self->attempt->launch->start;
     struct backup *backup = &self->backup;
@@ -97,6 +113,8 @@ void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState 
         backup->last_step = from->step - from->outputs_only;
         backup->save_step = from->has_save_step ? from->save_step : from->step;
     }
+    if (state && state->has_program_save_step)
+        backup->save_step = state->program_save_step;
     if (start->stored_step > backup->last_step)
         backup->last_step = start->stored_step;
 }
@@ -150,8 +168,9 @@ static bool may_stay_in_place(const struct supervisor *self, const struct checkp
     index_foreach (&checkpoint->index, file)
         if (file->flags & FILE_EXTERNAL && file->flags & PART_OF_SAVE)
             return false;
-    return checkpoint->may_skip && job_files_have_lasting_root(&self->job_files) &&
-           self->attempt->first_rank == 0 && !redirect_is_needed(self->attempt);
+    return checkpoint->may_skip && !checkpoint->is_private &&
+           job_files_have_lasting_root(&self->job_files) && self->attempt->first_rank == 0 &&
+           !redirect_is_needed(self->attempt);
 }
 
 void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint)
@@ -184,8 +203,11 @@ static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
         log_first_save(self, &checkpoint->index);
     job_files_set_latest(job_files, &checkpoint->index);
     if (state) {
-        backup->has_progressed = !state->repeats;
-        backup->save_step = state->has_save_step ? state->save_step : backup->last_step;
+        if (!checkpoint->is_private) /* it counts once it is verified */
+            backup->has_progressed = !state->repeats;
+        backup->save_step = state->has_program_save_step ? state->program_save_step
+                            : state->has_save_step       ? state->save_step
+                                                         : backup->last_step;
         wafer__resume_state__free_unpacked(backup->save_state, NULL);
         backup->save_state = MESSAGE_COPY(state);
     }
@@ -320,6 +342,7 @@ void backup_on_verified(struct supervisor *self)
         job_log_note(&self->job_log, "stored %s as checkpoint %" PRIu64 "@%" PRIu64,
                      checkpoint->index.header->succeeded ? "the final files"
                      : checkpoint->has_new_save          ? save->path
+                     : checkpoint->is_private            ? "a private save"
                                                          : "the outputs",
                      checkpoint->report->job, checkpoint->report->step);
     if (checkpoint->changing && !self->backup.has_changing) {
@@ -334,7 +357,11 @@ void backup_on_verified(struct supervisor *self)
     /* The upload leaves out an earlier save that has been overwritten; the files are all there. */
     bool has_all = index_has_same_tree(&checkpoint->index, &job_files->latest);
     bool has_all_that_remain = checkpoint->changed.count && !checkpoint->changing;
-    self->backup.is_complete = checkpoint->is_final && (has_all || has_all_that_remain);
+    if (checkpoint->is_private)
+        self->backup.has_progressed |= self->private.is_progress;
+    else
+        self->backup.is_complete = checkpoint->is_final && (has_all || has_all_that_remain);
+    note_saved(&self->backup, checkpoint);
     self->backup.verified_round = checkpoint->round;
     self->backup.was_refused = false;
     forecast_note_checkpoint(self, checkpoint);
@@ -362,6 +389,8 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
     struct backup *backup = &self->backup;
     const struct checkpoint *checkpoint = backup->queue[0];
     bool is_skipped = why && checkpoint->may_skip && error != -ESTALE;
+    bool ends_job = why && !checkpoint->is_private && spec &&
+                    spec->on_error == WAFER__CHECKPOINT_SPEC__ON_ERROR__fail;
 
     if (error == -ESTALE && checkpoint->changed.count) {
         name_changed_files(self, &checkpoint->changed, "the final model has no backup");
@@ -370,6 +399,8 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
     if (is_skipped && checkpoint->originals && gang_is_in_one_directory(self, KIND(FAILED)))
         forecast_note_checkpoint(self, checkpoint);
     if (is_skipped)
+        note_saved(backup, checkpoint);
+    if (is_skipped && !checkpoint->is_private)
         warn_of_skip(self, why);
     else if (why)
         job_log_note(&self->job_log, "cannot store checkpoint %" PRIu64 "@%" PRIu64 ": %s",
@@ -386,7 +417,7 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
     }
     gang_on_failure(self, why);
     end_upload(self, is_skipped ? NULL : why);
-    if (why && spec && spec->on_error == WAFER__CHECKPOINT_SPEC__ON_ERROR__fail)
+    if (ends_job)
         supervisor_kill(self, WAFER__CAUSE__CHECKPOINT_UNWRITABLE, CANNOT_STORE);
 }
 
@@ -420,8 +451,11 @@ static void report_written(struct supervisor *self, struct checkpoint *checkpoin
     SET(state, file_bytes, (int64_t)checkpoint->file_bytes);
     SET(state, piece_bytes, (int64_t)checkpoint->piece_bytes);
     SET(state, new_bytes, (int64_t)checkpoint->new_bytes);
+    /* A private save must not push the program's own saves out of checkpoint.keep. */
+    bool only_adds =
+        checkpoint->is_private ? checkpoint->index.header->save != NULL : state->has_save_step;
     SET(state, outputs_only,
-        state->has_save_step && index_has_same_save(&checkpoint->index, &self->job_files.settled));
+        only_adds && index_has_same_save(&checkpoint->index, &self->job_files.settled));
     gang_complete_report(self, checkpoint->report);
     checkpoint->stage = REPORTED;
     report(self, KIND(WRITTEN), NULL);
@@ -449,7 +483,7 @@ static void begin_upload(struct supervisor *self, struct checkpoint *checkpoint)
                                               .step = checkpoint->report->step,
                                               .member = self->job_files.tree.member };
     report(self, KIND(BEGUN), NULL);
-    trainer_announce_backup(self, checkpoint->index.header->save);
+    trainer_announce_backup(self, checkpoint);
     worker_start(&self->backup.transfer, self->wake, checkpoint_upload, checkpoint);
 }
 

@@ -20,6 +20,7 @@
 
 #define WEIGHTS_US    (20 * SECOND_US) /* between checkpoints that have no new save */
 #define OUTPUTS_US    (5 * MINUTE_US)  /* the same if only logs and the like have changed */
+#define SETTLING_US   MINUTE_US        /* that a private save waits for one of the program */
 #define FIRST_SCAN_US 50000
 #define CLOCK_TICK_NS INT64_C(11000000)
 
@@ -91,6 +92,23 @@ static Wafer__ResumeState *state_now(const struct supervisor *self, const Wafer_
     return state;
 }
 
+/* The controller counts a later private save as the resume point. */
+static void report_private_save(const struct checkpoint *checkpoint,
+                                Wafer__CheckpointReport *report)
+{
+    uint64_t step = checkpoint->index.header->private_step;
+    Wafer__ResumeState *state = report->resume;
+
+    UNSET(state, program_save_step);
+    if (!checkpoint->index.header->has_private_step || step < state->save_step)
+        return;
+    SET(state, program_save_step, state->save_step);
+    state->save_step = step;
+    report->step = max_u64(report->step, step);
+    if (!checkpoint->index.header->save)
+        SET(state, unfit_for_drill, true);
+}
+
 /* The controller accepts only rising steps, whatever the program calls its saves. */
 static Wafer__CheckpointReport *report_new(const struct supervisor *self,
                                            struct checkpoint *checkpoint)
@@ -135,10 +153,13 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     /* An earlier run of this Slurm job has written the save, and was credited with it. */
     bool is_inherited = is_progress && header->save->modified_ns < self->scans.began_ns &&
                         furthest_save_is_earlier(self->attempt->launch);
-    SET(state, repeats, (!is_progress || is_inherited) && !backup->has_progressed);
+    bool has_advanced =
+        (is_progress && !is_inherited) || (checkpoint->is_private && self->private.is_progress);
+    SET(state, repeats, !has_advanced && !backup->has_progressed);
     if (is_new)
         state->has_unfit_for_drill = state->unfit_for_drill = !advance_suits_drill(&advance);
     state->save_step = !is_new ? backup->save_step : step ? step : report->step;
+    report_private_save(checkpoint, report);
     state->has_save_step = !header->succeeded && state->save_step < report->step;
     return report;
 }
@@ -190,7 +211,7 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
     backup_add(self, checkpoint);
 }
 
-static struct checkpoint *checkpoint_of(struct supervisor *self, const struct save *save)
+static struct checkpoint *checkpoint_of_tree(struct supervisor *self, const struct save *save)
 {
     Wafer__IndexedSave described;
 
@@ -202,6 +223,29 @@ static struct checkpoint *checkpoint_of(struct supervisor *self, const struct sa
         job_files_checkpoint(&self->job_files, save, save ? &described : NULL, self->writers);
     adapter_store_record(&self->trainer.adapter, checkpoint->index.header);
     return checkpoint;
+}
+
+static struct checkpoint *checkpoint_of(struct supervisor *self, const struct save *save)
+{
+    struct checkpoint *checkpoint = checkpoint_of_tree(self, save);
+
+    private_carry(self, checkpoint);
+    return checkpoint;
+}
+
+/* Returns whether a checkpoint was due, and was submitted. */
+static bool store_private_save(struct supervisor *self)
+{
+    if (!private_is_due(self))
+        return false;
+    struct checkpoint *checkpoint = checkpoint_of_tree(self, NULL);
+    checkpoint->is_final = self->stage != STAGE_RUN;
+    if (!private_take(self, checkpoint)) {
+        checkpoint_free(checkpoint);
+        return false;
+    }
+    checkpoints_submit(self, checkpoint);
+    return true;
 }
 
 /* ---- while the program runs ---- */
@@ -488,8 +532,9 @@ static void watch(struct supervisor *self)
     if (!scanner->worker.is_busy && self->progress.has_step)
         resumption_remove_alias(self);
     /* Without a change, a save settles by time or by the program's next step. */
-    bool is_due =
-        is_fresh || (scanner_is_current(scanner) && (saves->waiting_us || backup->must_repeat));
+    bool is_waiting = saves->waiting_us || backup->must_repeat || private_is_due(self);
+    bool is_due = is_fresh || (scanner_is_current(scanner) && is_waiting);
+    scanner->must_mark |= is_waiting && scanner_is_dormant(scanner);
     if (!is_due || self->stage != STAGE_RUN || self->attempt->first_rank > 0 ||
         backup->capture.is_busy)
         return;
@@ -497,6 +542,10 @@ static void watch(struct supervisor *self)
     const struct save *save =
         is_announcing(self) ? NULL : saves_find(saves, WRITERS_RUNNING, &moment);
     if (save && !trainer_knows_save(self, save))
+        return;
+    /* The program's save comes first, so that its checkpoint has the number of its step. */
+    bool is_settling = saves->waiting_us && now_us - saves->waiting_us < SETTLING_US;
+    if (!save && !is_settling && store_private_save(self))
         return;
     if (save ? !backup_make_room(self, false) : backup->count > 0 || !outputs_are_due(self))
         return;
@@ -725,9 +774,12 @@ static bool is_stored_already(const struct supervisor *self, const struct file_i
            !names_other_model;
 }
 
-/* A job on one host can free its systems during the sync. Any other waits in result_release(). */
-static void finish_after_sync(struct supervisor *self)
+/* A private save follows the job's own files. A job on one host can free its systems during the
+ * sync. Any other waits in result_release(). */
+static void finish_storing(struct supervisor *self)
 {
+    if (store_private_save(self))
+        return;
     if (self->attempt->launch->start->gang || !result_needs_sync(self) || result_sync(self))
         supervisor_finish(self);
 }
@@ -738,7 +790,7 @@ static void store_at_end(struct supervisor *self)
     bool is_fixed = self->result.index.header != NULL;
 
     if (!needs_another_try(self)) {
-        finish_after_sync(self);
+        finish_storing(self);
         return;
     }
     if (!is_fixed)
@@ -751,7 +803,7 @@ static void store_at_end(struct supervisor *self)
     backup_on_last_scan(self, checkpoint->is_unchanged);
     if (checkpoint->is_unchanged && !in_gang) {
         checkpoint_free(checkpoint);
-        finish_after_sync(self);
+        finish_storing(self);
     } else {
         checkpoints_submit(self, checkpoint);
     }

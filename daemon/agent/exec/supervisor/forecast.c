@@ -51,9 +51,10 @@ void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *
     if (!save || !has_forecast(self)) /* the report of another host has no state */
         return;
     facts->point = point_kind_of(save->path, save->certainty < SAVE_NAMED);
-    facts->step = !save->step            ? 0
-                  : state->has_save_step ? state->save_step
-                                         : checkpoint->report->step;
+    facts->step = !save->step                    ? 0
+                  : state->has_program_save_step ? state->program_save_step
+                  : state->has_save_step         ? state->save_step
+                                                 : checkpoint->report->step;
     facts->is_outdated = false;
     set_path(self, tree_path(&self->job_files.tree, save->path));
     facts->has_saved |= !state->repeats;
@@ -63,7 +64,8 @@ void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *
 static enum adapter_state adapter_state_of(const struct supervisor *self)
 {
     const struct training *training = &self->trainer.training;
-    bool has_chosen_before = self->trainer.adapter.has_history && self->resumption.path;
+    bool has_chosen_before = self->trainer.adapter.has_history &&
+                             (self->resumption.path || self->resumption.has_private_save);
 
     if (training_is_adapted(training))
         return ADAPTER_ACTIVE;
@@ -187,6 +189,14 @@ static void read_attempt(struct supervisor *self)
     update(self, &facts->adapter_has_save,
            has_begun ? self->trainer.has_save : self->trainer.adapter.has_history);
     update(self, &facts->adapter_saves_elsewhere, self->trainer.saves_elsewhere);
+    update(self, &facts->has_private_save,
+           !self->usage.disk.has_revoked_saves &&
+               (has_begun ? self->private.step > 0 : self->resumption.has_private_save));
+    update(self, &facts->has_saved, facts->has_saved || self->private.is_progress);
+    self->forecast.must_decide |= facts->unsaved != private_unsaved(self) ||
+                                  self->forecast.adapter_step != self->trainer.save_step;
+    facts->unsaved = private_unsaved(self);
+    self->forecast.adapter_step = self->trainer.save_step;
     facts->adapter_has_run = self->trainer.adapter.has_history;
     update(self, &facts->has_ignored_save,
            has_restarted && !progress->counts_in_epochs &&
@@ -227,6 +237,7 @@ Wafer__RestartForecast forecast_of_start(const struct supervisor *self)
     facts.adapter = adapter_state_of(self);
     facts.adapter_has_save = facts.has_ignored_save = facts.is_in_doubt = false;
     facts.terms = NULL;
+    facts.unsaved = 0;
     return restart_forecast(self->attempt->spec->program, &facts);
 }
 
@@ -242,6 +253,16 @@ static void log_answer(struct supervisor *self)
     job_log_note(&self->job_log, "after a crash: %s%s%s%s%s", text,
                  path ? "; WAFER_RESUME_FROM would now be " : "", path ?: "", advice ? "; " : "",
                  advice ?: "");
+}
+
+/* A later save of the program may have only weights. A private save counts before its backup,
+ * because a crash of the program leaves it on the disk. */
+static uint64_t step_of_adapter(const struct supervisor *self)
+{
+    const struct restart_facts *facts = &self->forecast.facts;
+    uint64_t step = min_u64(facts->step, self->trainer.save_step);
+
+    return facts->has_private_save ? max_u64(step, self->private.step) : step;
 }
 
 void forecast_tick(struct supervisor *self)
@@ -260,16 +281,16 @@ void forecast_tick(struct supervisor *self)
         return;
     Wafer__RestartForecast before = self->forecast.answer;
     struct restart_facts facts = self->forecast.facts;
-    if (self->trainer.has_save &&
-        facts.adapter == ADAPTER_ACTIVE) /* a later save has only weights */
-        facts.step = min_u64(facts.step, self->trainer.save_step);
+    if (self->trainer.has_save && facts.adapter == ADAPTER_ACTIVE)
+        facts.step = step_of_adapter(self);
     self->forecast.answer = restart_forecast(self->attempt->spec->program, &facts);
     self->forecast.must_decide = false;
     self->has_news = true;
     const Wafer__RestartForecast *now = &self->forecast.answer;
     bool is_same = before.has_outcome && before.outcome == now->outcome &&
                    before.has_reason == now->has_reason && before.reason == now->reason &&
-                   before.retries_failure == now->retries_failure;
+                   before.retries_failure == now->retries_failure &&
+                   before.has_unsaved == now->has_unsaved && before.unsaved == now->unsaved;
     if (!is_same)
         log_answer(self);
 }

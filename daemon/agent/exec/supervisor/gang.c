@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "exec/files/private_saves.h"
 #include "exec/supervisor/state.h"
 #include "model/message.h"
 
@@ -156,6 +157,14 @@ static void take_part(struct supervisor *self)
     job_files->may_share &= !wanted->resend;
     struct checkpoint *checkpoint = job_files_checkpoint(
         job_files, wanted->save ? &save : NULL, wanted->save ? &described : NULL, self->writers);
+    const struct strings private_saves = { wanted->private_saves, wanted->n_private_saves };
+    checkpoint->is_private = wanted->is_private && private_saves.count;
+    checkpoint->may_skip |= checkpoint->is_private;
+    if (!private_saves_add(job_files, &private_saves, checkpoint) && checkpoint->is_private) {
+        gang_on_failure(self, "a host lacks its files of a private save");
+        checkpoint_free(checkpoint);
+        return;
+    }
     checkpoint->round = wanted->round;
     checkpoint->is_final = wanted->final;
     checkpoint->is_unchanged =
@@ -330,6 +339,9 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
     wanted.final = checkpoint->is_final;
     SET(&wanted, changed, !checkpoint->is_unchanged);
     wanted.save = checkpoint->has_new_save ? checkpoint->index.header->save : NULL;
+    wanted.private_saves = checkpoint->private_saves.items;
+    wanted.n_private_saves = checkpoint->private_saves.count;
+    wanted.has_is_private = wanted.is_private = checkpoint->is_private;
     SET(&wanted, round, checkpoint->round);
     SET(&wanted, resend, self->backup.was_refused);
     note->wanted = MESSAGE_COPY(&wanted);

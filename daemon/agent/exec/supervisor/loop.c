@@ -434,6 +434,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     result_release(self);
     prepare_release(&self->preparation, supervisor_has_succeeded(self));
     resumption_remove_alias(self);
+    private_release(self);
     if (self->started_us && self->job_files.tree.is_users)
         self->exit.output_host = attempt->host;
     self->job_files.mark.has_ended = true;

@@ -212,8 +212,10 @@ static void judge(struct supervisor *self, double after)
 
     self->move.must_compare = false;
     if (continues && !self->ending.is_drill) {
-        /* The recorded loss is that of an older save if the resume point has no checkpoint. */
-        bool is_outdated = self->resumption.unstored_ns && !self->resumption.in_place;
+        /* The recorded loss is that of an older save if the resume point has no checkpoint, or is
+         * private. */
+        bool is_outdated = (self->resumption.unstored_ns && !self->resumption.in_place) ||
+                           self->resumption.has_private_save;
         (is_close || is_outdated ? job_log_note : job_log_warn)(&self->job_log, "%s", text);
         return;
     }

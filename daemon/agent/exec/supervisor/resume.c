@@ -58,7 +58,7 @@ void resumption_use(void *supervisor)
     Wafer__ResumeState *state = wafer__resume_state__unpack(NULL, from ? from->resume.len : 0,
                                                             from ? from->resume.data : NULL);
 
-    backup_continue_from(self, from);
+    backup_continue_from(self, from, state);
     if (state)
         move_on_restored(self, state);
     if (resumption->path && state) {

@@ -13,6 +13,7 @@
  *     handover.c     handover
  *     provisional.c  is_provisional
  *     adapter.c      trainer
+ *     private.c      private
  *     deleted.c      deleted
  *     forecast.c     forecast
  *     gang.c         gang
@@ -67,9 +68,10 @@ struct backup {
     Wafer__CheckpointReport *report; /* the first one's, once its upload has begun */
     uint64_t verified_round;
     uint64_t last_step;             /* of the newest checkpoint */
-    uint64_t save_step;             /* of its resume point ... */
+    uint64_t save_step;             /* of the program's own save in it ... */
     Wafer__ResumeState *save_state; /* ... and the metrics at that time */
     int64_t added_us;
+    int64_t saved_us;     /* when the last backup of a save was verified or skipped; 0: none was */
     unsigned stale_count; /* captures in a row that the program has disturbed */
     bool has_saved, has_progressed, has_changing;
     bool was_refused, must_repeat;
@@ -137,6 +139,16 @@ struct supervisor {
         bool has_save;        /* the adapter has loaded or reported a resume point ... */
         uint64_t save_step;   /* ... and this is the job's step at the newest one */
     } trainer;
+    struct {
+        char *name;       /* of the last one that the adapter has reported, or NULL */
+        uint64_t step;    /* the job's step at the newest one, which may be restored; 0: none */
+        bool is_untried;  /* no backup of `name` has begun */
+        bool is_outdated; /* the program has saved a later step */
+        bool is_progress;
+        bool has_tried_at_end;
+        unsigned call;         /* of `name`, as in `call_count` */
+        unsigned unsaved_call; /* the call that makes none, or 0 */
+    } private;
     Wafer__StopJob *waiting_stop; /* that waits for the trainer's save, or NULL */
     struct {
         struct deleted saves;
@@ -197,6 +209,7 @@ struct supervisor {
         bool has_new_point;            /* `facts.is_in_doubt` is about an earlier one */
         char *path;                    /* of the resume point, for the log; or NULL */
         uint64_t round;                /* of the last checkpoint that was noted */
+        uint64_t adapter_step;         /* the last `trainer.save_step` that was noted */
     } forecast;
     bool is_provisional; /* the agent has a ProvisionalEnd */
     struct result result;
@@ -340,6 +353,8 @@ void containers_answer(struct supervisor *self, int client, const Wafer__StepCal
 
 /* backup.c */
 bool backup_make_room(struct supervisor *self, bool is_announced);
+/* Whether it is too early to back up a save that the job has not asked for. */
+bool backup_is_resting(const struct supervisor *self);
 void backup_add(struct supervisor *self, struct checkpoint *checkpoint); /* takes it */
 /* Set the checkpoint's originals, unless it cannot be used in place. */
 void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint);
@@ -357,8 +372,9 @@ void backup_on_answered(struct supervisor *self);
 void backup_on_changed_elsewhere(struct supervisor *self);
 /* The oldest checkpoint, if there is one, is the job's fixed result. */
 void backup_fix_oldest(struct supervisor *self);
-/* Continue the steps of the checkpoint that the attempt starts from, which may be NULL. */
-void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from);
+/* Continue the steps of the checkpoint that the attempt starts from. Both may be NULL. */
+void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from,
+                          const Wafer__ResumeState *state);
 /* The metrics at the resume point. This takes `state`. */
 void backup_set_save_state(struct supervisor *self, Wafer__ResumeState *state);
 /* Give the next checkpoint a step above `step`. */
@@ -446,7 +462,7 @@ uint64_t trainer_step_of(const struct supervisor *self, const struct save *save)
 void trainer_note_absence(struct supervisor *self);   /* the program trains without its adapter */
 void trainer_warn_if_absent(struct supervisor *self); /* at the attempt's saves */
 /* Tell the adapter which save a backup is reading, so that it keeps that save. NULL: none. */
-void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save);
+void trainer_announce_backup(const struct supervisor *self, const struct checkpoint *checkpoint);
 /* Find out whether the program could save at a stop. */
 void trainer_check_stop(struct supervisor *self);
 /* Tell a loop when its first time limit stops it. `slurm_stop_us` is as in RunOrder. */
@@ -456,6 +472,17 @@ bool trainer_ask_for_save(struct supervisor *self, const Wafer__StopJob *stop);
 bool trainer_is_saving(const struct supervisor *self);
 void trainer_describe_exit(struct supervisor *self, struct program_exit *exit);
 void trainer_release(struct supervisor *self);
+
+/* private.c */
+void private_on_fact(struct supervisor *self, const struct fact *fact);
+/* Whether a private save needs a checkpoint now, while the program runs or after its last one. */
+bool private_is_due(const struct supervisor *self);
+/* Make `checkpoint` that one. Returns false if the save is gone. */
+bool private_take(struct supervisor *self, struct checkpoint *checkpoint);
+/* Give any other checkpoint the stored private saves that a restart from it could use. */
+void private_carry(const struct supervisor *self, struct checkpoint *checkpoint);
+Wafer__RestartForecast__Unsaved private_unsaved(const struct supervisor *self); /* or 0 */
+void private_release(struct supervisor *self); /* before the scratch directory is released */
 
 /* deleted.c */
 /* Note the saves of earlier attempts, before the script can delete them. */

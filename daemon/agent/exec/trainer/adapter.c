@@ -217,7 +217,7 @@ static int write_settings(const struct adapter *adapter, const struct resumption
                   adapter->name, start->job, start->fence->term, start->fence->epoch,
                   resumption->is_pinned, start->accepts_start, options.ignores_nan,
                   options.keeps_schedule, start->falls_back_to_gpus, interval_us);
-    if (private_saves_are_wanted(attempt) && !private_saves_obstacle(attempt)) {
+    if (private_saves_are_wanted(attempt) && !adapter->obstacle) {
         owned(free) char *directory = private_saves_directory(attempt);
         buffer_format(&text, "WAFER_ADAPTER_PRIVATE=%s\n", directory);
     }
@@ -254,6 +254,7 @@ int adapter_start(struct adapter *adapter, const struct resumption *resumption,
     owned(free) char *hook = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
     adapter->directory = text_format("%s/" ADAPTER_DIRECTORY, hook);
     adapter->record_path = text_format("%s/" SCRATCH_RECORD, attempt->scratch_dir);
+    adapter->obstacle = private_saves_obstacle(attempt);
     load_record(adapter, resumption->job_files);
     if (adapter->record.length)
         save_record(adapter);

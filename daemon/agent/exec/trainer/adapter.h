@@ -22,6 +22,7 @@ struct adapter {     /* zeroed: the job has none */
     bool may_skip;        /* the record ends with `ended` or `skipped` */
     unsigned ended_count; /* the trainers that exited after a training, in this job */
     bool has_noted_decline;
+    Wafer__RestartForecast__Unsaved obstacle; /* to private saves on this host, or 0 */
     uint64_t declined_s; /* the time of an earlier attempt's adapter_note_decline(), or 0 */
 };
 

@@ -9,6 +9,7 @@
 
 #define OUTCOME(name) WAFER__RESTART_FORECAST__OUTCOME__##name
 #define REASON(name)  WAFER__RESTART_FORECAST__REASON__##name
+#define UNSAVED(name) WAFER__RESTART_FORECAST__UNSAVED__##name
 #define BASIS(name)   WAFER__PROGRAM_EXIT__BASIS__##name
 #define NO_REASON     ((Wafer__RestartForecast__Reason)0)
 
@@ -66,6 +67,14 @@ static const struct {
     [REASON(NO_RETRY)] = { "no retry is left", NULL,
                            "the job's key retry, --no-requeue and the site's recovery policy set "
                            "that limit" },
+};
+
+static const char *const unsaved_reasons[] = {
+    [UNSAVED(TRAINING)] = "for the reason in the job's log",
+    [UNSAVED(SPOOL_IN_MEMORY)] = "because the host's spool is in memory",
+    [UNSAVED(SPOOL_ON_NETWORK)] = "because the host's spool is on a network file system",
+    [UNSAVED(OTHER_NODES)] = "because the script has several Slurm nodes",
+    [UNSAVED(SCRATCH_LIMIT)] = "because they exceed the job's scratch limit",
 };
 
 /* ---- the rule ---- */
@@ -166,7 +175,8 @@ static Wafer__RestartForecast forecast_crash(const Wafer__Program *program,
 
     if (!would_restart(program, facts, WAFER__CAUSE__SYSTEM_FAILED))
         return answer(OUTCOME(NO_RESTART), REASON(NO_RETRY), 0);
-    if (facts->point == POINT_NONE || (is_adapted && !facts->adapter_has_save))
+    bool has_point = facts->point != POINT_NONE || (is_adapted && facts->has_private_save);
+    if (!has_point || (is_adapted && !facts->adapter_has_save))
         return answer(OUTCOME(FROM_BEGINNING), why_no_save(program, facts), 0);
     if (facts->is_in_doubt)
         return answer(OUTCOME(NO_RESTART), REASON(SHARED_DIRECTORY), 0);
@@ -190,6 +200,8 @@ Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
 {
     Wafer__RestartForecast forecast = forecast_crash(program, facts);
 
+    if (facts->unsaved && adapter_chooses(program, facts))
+        SET(&forecast, unsaved, facts->unsaved);
     if (facts->terms)
         SET(&forecast, retries_failure,
             !facts->is_in_doubt && would_restart(program, facts, WAFER__CAUSE__PROGRAM));
@@ -242,8 +254,13 @@ char *restart_forecast_text(const Wafer__RestartForecast *forecast, const char *
     owned(free) char *reason = restart_forecast_reason(forecast, directory);
     bool differs = forecast->has_retries_failure &&
                    forecast->retries_failure == (forecast->outcome == OUTCOME(NO_RESTART));
+    const char *unsaved =
+        forecast->has_unsaved && (unsigned)forecast->unsaved < ELEMENTS(unsaved_reasons)
+            ? unsaved_reasons[forecast->unsaved]
+            : NULL;
 
-    return text_format("%s%s%s", outcome, reason,
+    return text_format("%s%s%s%s%s", outcome, reason,
+                       unsaved ? "; the training makes no private saves, " : "", unsaved ?: "",
                        !differs ? ""
                        : forecast->retries_failure
                            ? "; a failure of the program itself is retried"

@@ -25,6 +25,8 @@ struct restart_facts {
     bool adapter_saves_elsewhere; /* than in the output directory */
     bool adapter_has_run;         /* in an earlier attempt */
     bool adapter_has_save;        /* one that it would load */
+    bool has_private_save;
+    Wafer__RestartForecast__Unsaved unsaved; /* or 0 */
     bool has_directory;     /* Waferd backs up a directory that the job names or has written to */
     bool has_patterns;      /* checkpoint.saves */
     bool has_foreign_saves; /* the job's framework does not know them */

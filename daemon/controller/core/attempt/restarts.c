@@ -150,6 +150,7 @@ void restart_note_forecast(struct job *job, const Wafer__RestartForecast *foreca
 
     progress->after_crash.outcome = is_known ? forecast->outcome : 0;
     progress->after_crash.reason = is_known && forecast->has_reason ? forecast->reason : 0;
+    progress->after_crash.unsaved = is_known && forecast->has_unsaved ? forecast->unsaved : 0;
     progress->after_crash.step = is_known ? forecast->step : 0;
     progress->after_crash.has_retries_failure = is_known && forecast->has_retries_failure;
     progress->after_crash.retries_failure = is_known && forecast->retries_failure;
@@ -165,6 +166,8 @@ Wafer__RestartForecast *restart_view_forecast(const struct job *job, const char 
     SET(view, outcome, progress->after_crash.outcome);
     if (progress->after_crash.reason)
         SET(view, reason, progress->after_crash.reason);
+    if (progress->after_crash.unsaved)
+        SET(view, unsaved, progress->after_crash.unsaved);
     if (progress->after_crash.step)
         SET(view, step, progress->after_crash.step);
     if (progress->after_crash.has_retries_failure)

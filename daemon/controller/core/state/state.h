@@ -256,7 +256,7 @@ struct progress {                 /* live */
     bool guesses_steps;   /* as in Progress */
     bool cannot_save;     /* as in Progress */
     struct {
-        uint8_t outcome, reason; /* as in RestartForecast; 0: none */
+        uint8_t outcome, reason, unsaved; /* as in RestartForecast; 0: none */
         bool has_retries_failure, retries_failure;
         uint64_t step;
     } after_crash;

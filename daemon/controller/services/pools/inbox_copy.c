@@ -205,7 +205,8 @@ static int copy_files(struct inbox_copy *copy, const Wafer__CheckpointState *fro
         return r;
     bool is_only_save = is_base && index.header->save && !index.header->result;
     index_foreach (&index, file)
-        file->flags &= is_only_save ? IN_SAVE : IN_TREE | IN_SAVE;
+        if (is_base || !file_is_of_private_save(file))
+            file->flags &= is_only_save ? IN_SAVE : IN_TREE | IN_SAVE;
     index_sort(&index);
     owned(free) const struct extent **extents = index_extents(&index, &count);
     for (size_t i = 0; r == 0 && i < count; i++)

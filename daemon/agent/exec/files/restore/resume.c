@@ -11,6 +11,7 @@
 #include "base/strings.h"
 #include "exec/files/cache.h"
 #include "exec/files/links.h"
+#include "exec/files/private_saves.h"
 #include "exec/files/restore/conversion.h"
 #include "exec/files/restore/initial.h"
 #include "exec/files/restore/restore.h"
@@ -563,6 +564,38 @@ static void relocate(struct job_files *job_files)
     }
 }
 
+/* ---- private saves ---- */
+
+/* Several hosts agree only on the stored ones. In a run directory, the mark does not tell which
+ * node has run the last attempt. */
+static enum private_start choose_private_start(const struct resumption *self)
+{
+    const struct attempt *attempt = self->job_files->attempt;
+    const Wafer__StartJob *start = attempt->launch->start;
+
+    if (!private_saves_are_wanted(attempt) || private_saves_obstacle(attempt) ||
+        sharing_has_new_choice(start))
+        return PRIVATE_NONE;
+    bool is_own_disk = !start->gang && !attempt->launch->run_dir &&
+                       job_files_are_current(self->job_files, PRIVATE_PREFIX);
+    return is_own_disk && !self->is_pinned ? PRIVATE_KEEP_NEWER : PRIVATE_ONLY_STORED;
+}
+
+/* The job can do without them. The checkpoint store may answer the next attempt, though. */
+static int restore_private_saves(struct resumption *self, struct diag *diag)
+{
+    int r = private_saves_restore(self->job_files, choose_private_start(self),
+                                  &self->has_private_save, diag);
+
+    if (r == 0 || r == -ECANCELED || r == -EAGAIN)
+        return r;
+    strings_add(&self->notes, text_copy(diag->text));
+    strings_add(&self->warnings,
+                text_copy("a private save could not be restored, so the training may repeat more "
+                          "steps; see the job's log"));
+    return 0;
+}
+
 /* ---- all of it ---- */
 
 /* The program may overwrite a resume point that this job's part of the vault does not have yet. */
@@ -617,6 +650,8 @@ int resume_prepare(void *resumption, struct diag *diag)
         if (r == 0)
             relocate(job_files);
     }
+    if (r == 0 && (resumes || start->attempt > 1))
+        r = restore_private_saves(self, diag);
     if (r == 0)
         r = initial_restore(self, diag);
     if (r < 0)

@@ -23,6 +23,7 @@ struct resumption {
     struct strings notes;                   /* for the job's log */
     uint64_t doubted_job;                   /* as ProgramExit.doubts_directory_of */
     bool is_guess;
+    bool has_private_save;
     bool is_pinned; /* later saves were given up, or the program could not start from them */
 };
 
