@@ -140,6 +140,30 @@ trains --output-dir exceeds.d ./exceeds && forecasts 'resumes from step 20' && r
     ends 0 "$id" && has_no_warning
 ok 'a private save counts towards the quota; one that does not fit is skipped, and serves on the same host'
 
+# ---- the default saves of a loop ----
+
+program loops <<'END'
+call=pytorch && loop=$D/waferd-loop/a
+[ "$WAFER_ATTEMPT" = 1 ] || { echo "given ${WAFER_RESUME_FROM##*/}" && exit; }
+begin && mkdir -p "$loop" && touch "$D/waferd-loop/running"
+for step in 10 20 30; do
+    mkdir "$loop/step-$step" && echo "$step" >"$loop/step-$step/rank-0-level-0.pt" && touch "$loop/step-$step/complete"
+    fact saved "$(kept), \"path\": \"waferd-loop/a/step-$step\", \"step\": $step" && step $((step + 1))
+    case $step$1 in 10* | 20all) stored "$step" ;; 20) sleep 1 ;; esac # time for a backup that must not begin
+done
+await never
+END
+backups() { wafer logs "$id" | sed -n 's/.*stored .*step-\([0-9]*\) as checkpoint.*/\1/p' | xargs; }
+id=$(start --framework pytorch ./loops) && forecasts 'resumes from step 30' && moved && ends 0 "$id" && same "$(backups)" '10 30' && logged "$id" 'given step-30'
+ok "a loop's first save is backed up at once, and the newest when the attempt stops"
+for option in --save-every=1h --set=checkpoint.every=1h; do
+    id=$(start --framework pytorch "$option" ./loops all) && within 30 has_verified "$id" 30 && run 0 cancel --now "$id"
+    ok "with $option, each save is backed up"
+done
+id=$(start --framework pytorch --set "$quick" ./loops) && forecasts 'resumes from step 30' && run 0 quota set "user:$(id -u)" --set storage=1M &&
+    held "$id" && same "$(backups)" 10 && run 0 quota set "user:$(id -u)" --reset && run 0 release "$id" && ends 0 "$id" && logged "$id" 'given step-30'
+ok 'without that last backup, the same host has the newest save'
+
 # ---- other hosts ----
 
 for each in $simulators; do kill "$each"; done

@@ -516,13 +516,27 @@ static bool outputs_are_due(struct supervisor *self)
             !is_announcing(self) && has_new_weights(self));
 }
 
+/* Whether a loop's save at `path` waits for a later backup, with the job's other files. It does not
+ * if the job has asked for it. */
+static bool is_deferred(const struct supervisor *self, const char *path)
+{
+    const Wafer__CheckpointSpec *spec = self->attempt->spec->checkpoint;
+    bool has_cadence = spec && spec->every && (spec->every->steps || spec->every->time);
+    bool has_interval = spec && spec->max_interval && spec->max_interval->us;
+
+    return format_is_of_loop(path) && !has_cadence && !has_interval && backup_is_resting(self) &&
+           !self->backup.must_repeat && !self->move.must_compare;
+}
+
 static void watch(struct supervisor *self)
 {
     const struct backup *backup = &self->backup;
     int64_t now_us = boottime_us();
     struct scanner *scanner = &self->scans.scanner;
     struct saves *saves = &self->job_files.saves;
-    bool is_eager = saves->may_be_shared && saves->waiting_us;
+    const Wafer__IndexedSave *point = self->job_files.latest.header->save;
+    bool is_eager =
+        saves->may_be_shared && saves->waiting_us && !(point && is_deferred(self, point->path));
     bool is_fresh = scanner_tick(scanner, is_eager);
 
     if (is_fresh)
@@ -541,7 +555,7 @@ static void watch(struct supervisor *self)
     struct moment moment = moment_of(self);
     const struct save *save =
         is_announcing(self) ? NULL : saves_find(saves, WRITERS_RUNNING, &moment);
-    if (save && !trainer_knows_save(self, save))
+    if (save && (is_deferred(self, save->path) || !trainer_knows_save(self, save)))
         return;
     /* The program's save comes first, so that its checkpoint has the number of its step. */
     bool is_settling = saves->waiting_us && now_us - saves->waiting_us < SETTLING_US;

@@ -255,13 +255,15 @@ static void log_answer(struct supervisor *self)
                  advice ?: "");
 }
 
-/* A later save of the program may have only weights. A private save counts before its backup,
- * because a crash of the program leaves it on the disk. */
+/* A later save of the program may have only weights. A private save or a loop's save counts before
+ * its backup, because a crash of the program leaves it on the disk. */
 static uint64_t step_of_adapter(const struct supervisor *self)
 {
     const struct restart_facts *facts = &self->forecast.facts;
     uint64_t step = min_u64(facts->step, self->trainer.save_step);
 
+    if (facts->point == POINT_OF_LOOP)
+        return self->trainer.save_step;
     return facts->has_private_save ? max_u64(step, self->private.step) : step;
 }
 
