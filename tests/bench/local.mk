@@ -45,6 +45,7 @@ tests_bench_steps_LDADD = $(ENGINE_LIBS)
 tests_bench_sampling_LDADD = $(EXEC_LIBS)
 tests_bench_data_check_LDADD = $(EXEC_LIBS)
 EXTRA_DIST += tests/bench/fingerprint.sh tests/bench/idle.sh tests/bench/isolation.sh
+EXTRA_DIST += tests/bench/backup_cpu.sh
 
 # Preloaded into waferd, so a shared object; it is the only one here.
 tests/bench/loop_watch.so: tests/bench/loop_watch.c tests/bench/loop_watch.h

@@ -2,6 +2,7 @@
 #include <glob.h>
 #include <string.h>
 
+#include "base/crc32c.h"
 #include "io/files.h"
 #include "model/message.h"
 #include "scratch.h"
@@ -50,10 +51,11 @@ static bool exists(uint64_t step)
 }
 
 /* Commit one file that is in the piece of `piece_step`. Returns the result of its verification. */
-static int commit(uint64_t step, uint64_t piece_step, const char *contents)
+static int commit_as(uint64_t step, uint64_t piece_step, const char *contents, uint32_t crc32c,
+                     bool read_all)
 {
     Wafer__IndexHeader header = WAFER__INDEX_HEADER__INIT;
-    struct extent extent = { .piece = *PIECE(piece_step), .bytes = 4 };
+    struct extent extent = { .piece = *PIECE(piece_step), .bytes = 4, .crc32c = crc32c };
     struct indexed_file file = { (char *)"f", .flags = IN_TREE, .extents = &extent,
                                  .extent_count = 1 };
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
@@ -81,8 +83,42 @@ static int commit(uint64_t step, uint64_t piece_step, const char *contents)
     manifest.checkpoint = &checkpoint;
     manifest.resume = &resume;
     ck_assert_int_eq(vault_manifest_write(vault, PLACE(step), &manifest, &ignored, NULL), 0);
-    return vault_pieces_verify(vault, &checkpoint, false, NULL);
+    return vault_pieces_verify(vault, &checkpoint, read_all, NULL);
 }
+
+static int commit(uint64_t step, uint64_t piece_step, const char *contents)
+{
+    return commit_as(step, piece_step, contents, 0, false);
+}
+
+static const struct {
+    const char *of_digest, *of_checksum; /* the piece has "xxxx" */
+    bool read_all;
+    int error;
+} checks[] = {
+    { "xxxx", "xxxx", false, 0 },
+    { "yyyy", "yyyy", false, -EBADMSG },
+    { "yyyy", "xxxx", true, -EBADMSG }, /* a later verification compares the digest */
+};
+
+START_TEST(a_piece_with_a_checksum_is_verified)
+{
+    uint32_t crc = crc32c_is_available() ? crc32c_add(0, checks[_i].of_checksum, 4) : 1;
+
+    ck_assert(!upload(1));
+    ck_assert_int_eq(commit_as(1, 1, checks[_i].of_digest, crc, checks[_i].read_all),
+                     checks[_i].error);
+}
+END_TEST
+
+START_TEST(the_checksum_is_that_of_iscsi_however_the_bytes_are_split)
+{
+    static const char text[] = "123456789";
+
+    if (crc32c_is_available())
+        ck_assert_uint_eq(crc32c_add(crc32c_add(0, text, _i), text + _i, 9 - _i), 0xe3069283);
+}
+END_TEST
 
 START_TEST(a_sweep_keeps_shared_pieces_and_those_of_an_open_upload)
 {
@@ -283,6 +319,8 @@ int main(void)
     TCase *tcase = tcase_create("pieces");
 
     tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, a_piece_with_a_checksum_is_verified, 0, ELEMENTS(checks));
+    tcase_add_loop_test(tcase, the_checksum_is_that_of_iscsi_however_the_bytes_are_split, 0, 10);
     tcase_add_test(tcase, a_sweep_keeps_shared_pieces_and_those_of_an_open_upload);
     tcase_add_test(tcase, a_sweep_deletes_nothing_if_an_index_is_unreadable);
     tcase_add_test(tcase, a_checkpoint_whose_base_was_deleted_is_not_verified);

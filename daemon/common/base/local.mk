@@ -4,6 +4,7 @@ libbase_a_SOURCES = \
   daemon/common/base/arena.c daemon/common/base/arena.h \
   daemon/common/base/buffer.c daemon/common/base/buffer.h \
   daemon/common/base/cleanup.h \
+  daemon/common/base/crc32c.c daemon/common/base/crc32c.h \
   daemon/common/base/date.c daemon/common/base/date.h \
   daemon/common/base/decimal.c daemon/common/base/decimal.h \
   daemon/common/base/diag.c daemon/common/base/diag.h \

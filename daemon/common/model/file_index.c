@@ -210,6 +210,7 @@ static void pack_file(const struct indexed_file *file, struct buffer *ret)
         extent->offset = file->extents[i].offset;
         extent->bytes = file->extents[i].bytes;
         extent->digest = (ProtobufCBinaryData){ DIGEST_BYTES, file->extents[i].digest.bytes };
+        extent->has_crc32c = (extent->crc32c = file->extents[i].crc32c) != 0;
     }
     message_pack_delimited(&message.base, ret);
 }
@@ -240,7 +241,8 @@ static bool add_stored(struct file_index *index, uint32_t member, const Wafer__I
         const Wafer__IndexedFile__Extent *from = stored->extents[i];
         struct extent extent = { .piece = piece_from_message(from->piece),
                                  .offset = from->offset,
-                                 .bytes = from->bytes };
+                                 .bytes = from->bytes,
+                                 .crc32c = from->crc32c };
         if (from->digest.len != DIGEST_BYTES || extent.piece.bytes > PIECE_BYTES_MAX ||
             !extent.bytes || (uint64_t)extent.offset + extent.bytes > extent.piece.bytes)
             return false;

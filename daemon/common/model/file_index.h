@@ -62,6 +62,7 @@ struct extent {
     struct piece piece;
     uint32_t offset, bytes;
     struct digest digest;
+    uint32_t crc32c; /* 0: none */
 };
 
 struct indexed_file {

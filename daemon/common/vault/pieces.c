@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "io/parallel.h"
 #include "vault/directory.h"
@@ -150,11 +151,31 @@ struct verification {
     const struct vault_place *place;
     const struct extent **extents; /* by piece */
     size_t count;
+    bool is_first; /* the pieces have just been written */
 };
 
 static bool share_piece(const struct extent *a, const struct extent *b)
 {
     return piece_compare(&a->piece, &b->piece) == 0;
+}
+
+static int add_to_checksum(void *crc, void *bytes, size_t length)
+{
+    *(uint32_t *)crc = crc32c_add(*(uint32_t *)crc, bytes, length);
+    return 0;
+}
+
+/* The host has computed the checksum from the same bytes as the digest. It shows as well whether
+ * they have reached the disk, in an eighth of the time. */
+static int verify_checksum(const struct verification *work, const struct extent *extent,
+                           struct diag *diag)
+{
+    uint32_t crc = 0;
+    int r = vault_piece_read(work->vault, work->place, &extent->piece,
+                             &(struct vault_io){ add_to_checksum, &crc }, diag);
+
+    return r == 0 && crc != extent->crc32c ? damaged(work->place, &extent->piece, "damaged", diag)
+                                           : r;
 }
 
 /* The first extent of each piece also serves the others. */
@@ -165,6 +186,9 @@ static int verify_piece(void *userdata, size_t first, struct buffer *room, struc
 
     if (first > 0 && share_piece(extents[first - 1], extents[first]))
         return 0;
+    bool is_whole = extents[first]->bytes == extents[first]->piece.bytes;
+    if (work->is_first && is_whole && extents[first]->crc32c && crc32c_is_available())
+        return verify_checksum(work, extents[first], diag);
     int r = vault_piece_load(work->vault, work->place, &extents[first]->piece, room, diag);
     for (size_t i = first; r == 0 && i < work->count && share_piece(extents[i], extents[first]);
          i++)
@@ -180,7 +204,7 @@ static int verify_index(struct vault *vault, const struct vault_place *place,
     char name[PIECE_NAME_SIZE];
     size_t count;
     owned(free) const struct extent **extents = index_extents(index, &count);
-    struct verification work = { vault, place, extents, 0 };
+    struct verification work = { vault, place, extents, 0, !read_all };
 
     for (size_t i = 0; i < count; i++) {
         const struct piece *piece = &extents[i]->piece;

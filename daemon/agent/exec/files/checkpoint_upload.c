@@ -4,12 +4,15 @@
 
 #include "archive/in_place.h"
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "exec/files/cache.h"
 #include "exec/files/checkpoint.h"
 #include "io/files.h"
 #include "io/parallel.h"
 #include "model/message.h"
+
+enum { PAGE_BYTES = 4096 };
 
 struct chunk { /* the source of one extent */
     struct indexed_file *file;
@@ -112,6 +115,15 @@ static bool read_chunk(const struct checkpoint *checkpoint, const struct chunk *
            (is_cached || file_is_unchanged(fd, file));
 }
 
+/* On AMD's Zen 3, a read is three times slower if its buffer begins a few bytes after the start of a
+ * page, as a large block of malloc() does. */
+static uint8_t *reserve_piece(struct buffer *room)
+{
+    uint8_t *bytes = buffer_reserve(room, PIECE_BYTES_MAX + PAGE_BYTES);
+
+    return bytes + -(uintptr_t)bytes % PAGE_BYTES;
+}
+
 static int send_batch(void *userdata, size_t batch, struct buffer *room, struct diag *diag)
 {
     struct upload *upload = userdata;
@@ -120,7 +132,7 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
     struct chunk *end = &upload->chunks[upload->batches[batch + 1]];
     struct piece piece = checkpoint->first_piece;
     struct map packed = MAP_EMPTY;
-    uint8_t *bytes = buffer_reserve(room, PIECE_BYTES_MAX);
+    uint8_t *bytes = reserve_piece(room);
     size_t offset = 0;
 
     if (checkpoint->skip_reason)
@@ -131,6 +143,8 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
             checkpoint->store->is_closed || !read_chunk(checkpoint, chunk, bytes + offset);
         if (chunk->is_lost)
             continue;
+        if (class_of(chunk->file) == LARGE && crc32c_is_available())
+            extent->crc32c = crc32c_add(0, bytes + offset, extent->bytes);
         digest_of(bytes + offset, extent->bytes, &extent->digest);
         extent->offset = (uint32_t)offset;
         offset += extent->bytes;
