@@ -52,3 +52,4 @@ dist_check_SCRIPTS += tests/compat/holds.sh tests/compat/array_mail.sh
 EXTRA_DIST += tests/compat/0.13.0-holds.tar.gz tests/compat/holds_lib.sh tests/compat/record_holds.sh
 dist_check_SCRIPTS += tests/compat/returns.sh
 EXTRA_DIST += tests/compat/0.13.0-returns.tar.gz tests/compat/returns_lib.sh tests/compat/record_returns.sh
+dist_check_SCRIPTS += tests/compat/private_saves.sh
