@@ -115,8 +115,8 @@ static bool read_chunk(const struct checkpoint *checkpoint, const struct chunk *
            (is_cached || file_is_unchanged(fd, file));
 }
 
-/* On AMD's Zen 3, a read is three times slower if its buffer begins a few bytes after the start of a
- * page, as a large block of malloc() does. */
+/* On AMD's Zen 3, a read is three times slower if its buffer begins a few bytes after the start of
+ * a page, as a large block of malloc() does. */
 static uint8_t *reserve_piece(struct buffer *room)
 {
     uint8_t *bytes = buffer_reserve(room, PIECE_BYTES_MAX + PAGE_BYTES);

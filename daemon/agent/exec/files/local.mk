@@ -23,6 +23,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/restore/conversion.c daemon/agent/exec/files/restore/conversion.h \
   daemon/agent/exec/files/restore/initial.c daemon/agent/exec/files/restore/initial.h \
   daemon/agent/exec/files/restore/last_move.c daemon/agent/exec/files/restore/last_move.h \
+  daemon/agent/exec/files/restore/private.c daemon/agent/exec/files/restore/private.h \
   daemon/agent/exec/files/restore/restore.c daemon/agent/exec/files/restore/restore.h \
   daemon/agent/exec/files/restore/resume.c daemon/agent/exec/files/restore/resume.h \
   daemon/agent/exec/files/restore/resume_in_place.c daemon/agent/exec/files/restore/resume_in_place.h \

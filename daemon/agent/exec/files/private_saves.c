@@ -1,6 +1,5 @@
 #include "exec/files/private_saves.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
@@ -8,7 +7,6 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "exec/files/restore/restore.h"
 #include "io/file_systems.h"
 #include "io/files.h"
 #include "model/trainer/framework.h"
@@ -53,8 +51,7 @@ char *private_saves_name(const char *path)
 
 /* ---- the disk ---- */
 
-/* The name of the file's save. The caller frees it. */
-static char *save_of(const struct indexed_file *file)
+char *private_saves_name_of(const struct indexed_file *file)
 {
     return text_copy_length(file->path, (size_t)(basename(file->path) - file->path) - 1);
 }
@@ -64,9 +61,9 @@ static bool is_marker(const struct indexed_file *file)
     return file_is_of_private_save(file) && strcmp(basename(file->path), MARKER) == 0;
 }
 
-/* The files of all saves, without drafts. A file is never rewritten, and a restore keeps its time,
+/* A file is never rewritten, and a restore keeps its time,
  * so it has the same version on every host. */
-static struct file_index scan(const struct attempt *attempt)
+struct file_index private_saves_scan(const struct attempt *attempt)
 {
     owned(free) char *directory = private_saves_directory(attempt);
     struct tree tree = { .root = directory };
@@ -89,7 +86,7 @@ static struct file_index scan(const struct attempt *attempt)
     return found;
 }
 
-static bool is_complete(const struct file_index *files, const char *name)
+bool private_saves_is_complete(const struct file_index *files, const char *name)
 {
     owned(free) char *marker = text_format("%s/" MARKER, name);
 
@@ -102,7 +99,7 @@ static const struct indexed_file *find_newest(const struct file_index *files, co
     const struct indexed_file *newest = NULL;
 
     index_foreach (files, file) {
-        owned(free) char *save = is_marker(file) ? save_of(file) : NULL;
+        owned(free) char *save = is_marker(file) ? private_saves_name_of(file) : NULL;
         if (!save || !paths_are_siblings(save, name))
             continue;
         if (!newest || paths_compare_numbers(file->path, newest->path) > 0)
@@ -115,14 +112,14 @@ static const struct indexed_file *find_newest(const struct file_index *files, co
 
 struct strings private_saves_newest(const struct job_files *job_files, const char *reported)
 {
-    owned(index_done) struct file_index files = scan(job_files->attempt);
+    owned(index_done) struct file_index files = private_saves_scan(job_files->attempt);
     struct strings names = { .count = 0 };
 
-    if (!is_complete(&files, reported))
+    if (!private_saves_is_complete(&files, reported))
         return names;
     strings_add(&names, text_copy(reported));
     index_foreach (&files, file) {
-        owned(free) char *name = save_of(file);
+        owned(free) char *name = private_saves_name_of(file);
         if (is_marker(file) && !paths_are_siblings(name, reported) &&
             file == find_newest(&files, name))
             strings_add(&names, TAKE(name));
@@ -139,8 +136,8 @@ struct strings private_saves_stored(const struct job_files *job_files, const cha
         if (!is_marker(file))
             continue;
         if (!files.count)
-            files = scan(job_files->attempt);
-        owned(free) char *name = save_of(file);
+            files = private_saves_scan(job_files->attempt);
+        owned(free) char *name = private_saves_name_of(file);
         if (find_newest(&files, name) && !(outdated && paths_are_siblings(name, outdated)))
             strings_add(&names, TAKE(name));
     }
@@ -154,7 +151,7 @@ bool private_saves_add(const struct job_files *job_files, const struct strings *
     bool has_all = true;
 
     if (checkpoint->is_private)
-        files = scan(job_files->attempt);
+        files = private_saves_scan(job_files->attempt);
     const struct file_index *source = checkpoint->is_private ? &files : &job_files->settled;
     for (size_t i = 0; i < names->count; i++) {
         size_t count = checkpoint->index.count;
@@ -170,71 +167,6 @@ bool private_saves_add(const struct job_files *job_files, const struct strings *
     if (names->count)
         index_sort(&checkpoint->index);
     return has_all;
-}
-
-/* ---- a restart ---- */
-
-static void remove_save(const struct tree *tree, const struct indexed_file *file)
-{
-    owned(free) char *name = save_of(file), *path = tree_path(tree, name);
-
-    files_remove_tree(AT_FDCWD, path);
-}
-
-static bool is_present(const struct tree *tree, const struct indexed_file *file)
-{
-    return tree_probes.size(tree, file->path) >= 0;
-}
-
-/* An unfinished save may have the name of a stored one, and must not get its marker. */
-static void remove_unwanted(const struct job_files *job_files, enum private_start start)
-{
-    owned(index_done) struct file_index files = scan(job_files->attempt);
-
-    index_foreach (&files, file) {
-        owned(free) char *name = save_of(file);
-        bool is_wanted = start == PRIVATE_KEEP_NEWER
-                             ? is_complete(&files, name)
-                             : index_find_version(&job_files->settled, file) != NULL;
-        if (!is_wanted)
-            remove_save(&job_files->tree, file);
-    }
-    if (!files.count || start == PRIVATE_NONE) /* it may have been revoked */
-        private_saves_remove(job_files->attempt);
-}
-
-static int restore_stored(struct job_files *job_files, struct diag *diag)
-{
-    struct tree tree = { .node_dir = job_files->tree.node_dir,
-                         .scratch = job_files->tree.scratch,
-                         .job = job_files->tree.job,
-                         .member = job_files->tree.member };
-    struct restore restore = { .store = &job_files->store, .tree = &tree };
-    struct file_index *stored = &job_files->settled;
-
-    index_foreach (stored, file)
-        if (file_is_of_private_save(file) && !is_present(&tree, file))
-            file->flags |= FILE_WANTED;
-    int r = restore_files(&restore, stored, diag);
-    index_foreach (stored, file)
-        if (file_is_of_private_save(file) && !is_present(&tree, file))
-            remove_save(&tree, file);
-    tree_done(&tree);
-    if (r < 0 || !restore.damaged_count)
-        return r;
-    job_files->may_share = false;
-    return diag_fail(diag, -EBADMSG, "the stored copy of a private save is damaged or missing");
-}
-
-int private_saves_restore(struct job_files *job_files, enum private_start start, bool *ret_has_save,
-                          struct diag *diag)
-{
-    remove_unwanted(job_files, start);
-    int r = start == PRIVATE_NONE ? 0 : restore_stored(job_files, diag);
-    owned(index_done) struct file_index files = scan(job_files->attempt);
-
-    *ret_has_save = files.count > 0;
-    return r;
 }
 
 /* ---- removal ---- */

@@ -16,6 +16,11 @@ char *private_saves_directory(const struct attempt *attempt); /* absolute; the c
 /* The name of the save at this path of a fact, or NULL if it is malformed. The caller frees it. */
 char *private_saves_name(const char *path);
 
+/* The files of all saves on this disk, without drafts. */
+struct file_index private_saves_scan(const struct attempt *attempt);
+char *private_saves_name_of(const struct indexed_file *file); /* of its save; the caller frees it */
+bool private_saves_is_complete(const struct file_index *files, const char *name);
+
 /* `reported`, and then the newest complete save of each other call on this disk. The list is empty
  * if `reported` is gone. */
 struct strings private_saves_newest(const struct job_files *job_files, const char *reported);
@@ -26,16 +31,6 @@ struct strings private_saves_stored(const struct job_files *job_files, const cha
  * `is_private`, or else from the last verified one. Returns false if one has no files. */
 bool private_saves_add(const struct job_files *job_files, const struct strings *names,
                        struct checkpoint *checkpoint);
-
-enum private_start {
-    PRIVATE_KEEP_NEWER, /* the attempt gets those on the disk, and the stored ones */
-    PRIVATE_ONLY_STORED,
-    PRIVATE_NONE,
-};
-/* Prepare the directory for an attempt, and say whether it then has a complete save. Blocks.
- * Returns 0, or a negative errno with the reason in `diag`. No save is left in part. */
-int private_saves_restore(struct job_files *job_files, enum private_start start, bool *ret_has_save,
-                          struct diag *diag);
 
 void private_saves_remove(const struct attempt *attempt);
 /* Remove them, and keep the adapter from making more in this attempt. Returns false if it had no

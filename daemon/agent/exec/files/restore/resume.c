@@ -14,6 +14,7 @@
 #include "exec/files/private_saves.h"
 #include "exec/files/restore/conversion.h"
 #include "exec/files/restore/initial.h"
+#include "exec/files/restore/private.h"
 #include "exec/files/restore/restore.h"
 #include "exec/files/restore/resume_in_place.h"
 #include "exec/files/restore/rollback.h"
@@ -584,8 +585,8 @@ static enum private_start choose_private_start(const struct resumption *self)
 /* The job can do without them. The checkpoint store may answer the next attempt, though. */
 static int restore_private_saves(struct resumption *self, struct diag *diag)
 {
-    int r = private_saves_restore(self->job_files, choose_private_start(self),
-                                  &self->has_private_save, diag);
+    int r =
+        private_restore(self->job_files, choose_private_start(self), &self->has_private_save, diag);
 
     if (r == 0 || r == -ECANCELED || r == -EAGAIN)
         return r;
