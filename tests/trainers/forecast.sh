@@ -54,11 +54,11 @@ for epoch in waferd.resumable(range(4)):
 END
 trainer=$PWD/trainer.py loop=$PWD/loop.py
 
-row trainer-right RESUMES/null/20 20 --framework transformers --output-dir out "$python" "$trainer"
+row trainer-right RESUMES/null/20 20 --framework transformers --save-every never --output-dir out "$python" "$trainer"
 row trainer-none FROM_BEGINNING/NO_DIRECTORY/null 0 "$python" "$trainer"
 row trainer-directory SAME_COMMAND/NO_RESUME_OPTION/20 0 --output-dir out "$python" "$trainer"
-row trainer-weights FROM_BEGINNING/NO_TRAINER_SAVE/null 0 --framework transformers --output-dir out "$python" "$trainer" weights
-row trainer-typo FROM_BEGINNING/OTHER_DIRECTORY/null 20 --framework transformers --output-dir uot "$python" "$trainer"
+row trainer-weights FROM_BEGINNING/NO_TRAINER_SAVE/null 0 --framework transformers --save-every never --output-dir out "$python" "$trainer" weights
+row trainer-typo FROM_BEGINNING/OTHER_DIRECTORY/null 20 --framework transformers --save-every never --output-dir uot "$python" "$trainer"
 row trainer-other FROM_BEGINNING/FOREIGN_SAVES/null 0 --framework lightning --output-dir out "$python" "$trainer"
 row loop-none RESUMES/null/2 2 --save-every 1s "$python" "$loop"
 row loop-typo RESUMES/null/2 2 --save-every 1s --output-dir uot "$python" "$loop"
