@@ -352,6 +352,10 @@ class Saves(Case):
             self.disturb(job, {3: "save", 8: "crash"}, kind, script=script, **options)
             self.assertEqual(job.run(script, kind, **options).loaded, [step])
 
+    def test_an_interval_without_effect_gives_a_warning(self):
+        attempt = self.job.run(fit, reload_dataloaders_every_n_epochs=2, variables={"WAFER_ADAPTER_INTERVAL_US": "1"})
+        self.assertIn("--save-every has no effect", attempt.warnings)
+
     def test_a_stream_with_a_worker(self):
         self.assert_exact(Streaming)
 

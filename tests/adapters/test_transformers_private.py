@@ -431,6 +431,16 @@ class Private(Case):
         self.assertRegex("/".join(attempt.field("unsaved", "text")), r"^its files could not be written [^/]*/$")
         self.assertEqual(sorted(path.name for path in self.job.private.glob("*/*")), ["step-3", "step-7"])
 
+    def test_a_revoked_directory_does_not_stop_the_training(self):
+        def revoke():
+            shutil.rmtree(os.environ["WAFER_ADAPTER_PRIVATE"])
+            Path(os.environ["WAFER_ADAPTER_PRIVATE"]).touch()
+            due()
+
+        attempt = self.job.run(train, {3: due, 5: revoke})
+        self.assertEqual((attempt.field("private", "step"), attempt.warnings), ([3], ""))
+        self.assertEqual(attempt.value, self.plain(train))
+
     def test_a_damaged_save_gives_way_to_the_one_before_it(self):
         self.job.crash(train, {5: due, 7: due, 9: crash})
         os.truncate(next(self.job.private.glob("*/step-7/rank-0-level-0.pt")), 1000)
@@ -442,7 +452,7 @@ class Private(Case):
         cases = [
             ({}, 5),
             ({"WAFER_JOB_ID": "2"}, 5),
-            ({"WAFER_ADAPTER_PINNED": "1"}, 0),
+            ({"WAFER_ADAPTER_PINNED": "1"}, 5),
             ({"WAFER_ADAPTER_PRIVATE": ""}, 0),
         ]
         for variables, step in cases:

@@ -249,8 +249,9 @@ def is_private_better(case: Case, private: Fact, own: Fact) -> bool:
 
 
 def take_private_save(case: Case) -> Source | None:
+    """If a save is pinned, the supervisor has deleted the private saves that are newer than its checkpoint."""
     attempt, past = case.attempt, case.past
-    if not attempt.private_root or attempt.is_pinned or past.misfit:
+    if not attempt.private_root or past.misfit:
         return None
     if case.is_bound or case.is_ambiguous() or past.is_overwritten:
         return None

@@ -147,6 +147,8 @@ class Fit:
         """Both note the state at this point, before either restores a save."""
         if self.private:
             self.private.begin_training()
+        if facts.INTERVAL_SECONDS and not self.call.is_trial and (not self.private or self.private.state.problem):
+            facts.warn("--save-every has no effect, because Lightning can make no private saves of this training")
         if self.epoch_state:
             self.epoch_state.begin_training()
         if self.private and self.private.saved and not self.private.resumes_within_epoch:

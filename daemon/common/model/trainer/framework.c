@@ -72,7 +72,7 @@ static const struct adapter_row {
     bool saves_privately; /* see exec/files/private_saves.h */
 } adapters[] = {
     [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", true, true, true },
-    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", true, false, true },
+    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", true, true, true },
     [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", false, false, false },
     [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", false, true, false },
 };
