@@ -4,8 +4,11 @@ import errno
 import mmap
 import os
 import resource
+import signal
 import sys
 import tempfile
+import threading
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -160,6 +163,35 @@ class Buffer(Case):
             self.assertEqual(len(grown), 240 * MIB)
 
         processes = self.make_cgroup(256 * MIB)
+        self.in_child(run)
+
+    def test_the_buffer_is_offered_only_once_memory_is_no_longer_plentiful(self):
+        def is_offered():
+            return memory_limits.add_fields(Path("/proc/self/smaps_rollup").read_text(), "LazyFree") > 16 << 10
+
+        def run():
+            with mock.patch.object(save_buffer, "find_spare_bytes", return_value=save_buffer.PLENTY_BYTES) as find:
+                file = stage("file", DATA)
+                self.assertEqual(len(file.sealed), 4)
+                self.assertFalse(is_offered())
+                self.assertEqual(threading.active_count(), 1)
+                find.return_value -= 1
+                signal.alarm(60)
+                while not is_offered():
+                    time.sleep(0.01)
+
+        self.in_child(run)
+
+    def test_a_part_that_is_in_use_is_not_offered(self):
+        def run():
+            complete(stage("file", DATA))
+            file = StagedFile("file")
+            file.expect(len(DATA))
+            file.write(DATA[:-9])
+            file.part.map = mock.Mock()
+            file.part.offer()
+            file.part.map.madvise.assert_not_called()
+
         self.in_child(run)
 
     def test_the_ranks_of_a_cgroup_share_its_spare_memory(self):

@@ -1,15 +1,17 @@
 """Holds the bytes of a save in memory until a thread writes them, so that the training waits for only one copy.
 
-The kernel may *reclaim* the buffer at any time, even before it is written (MADV_FREE). It does so before it kills a
-process, so the buffer cannot push a job over its memory limit. The save is then lost, and this process uses no buffer
-again. The bytes for which the buffer has no room go to the file at once, which takes about two copies.
+Unless memory is plentiful, the buffer is *offered* to the kernel (MADV_FREE), even before it is written. The kernel
+reclaims it before it kills a process, so the buffer cannot push a job over its memory limit. An unwritten save is then
+lost, and this process uses no buffer again. The bytes without room in the buffer go to the file at once.
 """
 
 from __future__ import annotations
 
+import _thread
 import contextlib
 import ctypes
 import errno
+import math
 import mmap
 import os
 import time
@@ -21,6 +23,8 @@ from .memory_limits import find_spare_bytes
 SMALL_BYTES = 1 << 20  # a smaller file needs no buffer
 PART_BYTES = 8 << 20
 HUGE_PAGE_BYTES = 2 << 20
+PLENTY_BYTES, PLENTY_FILES = 4 << 30, 4  # memory is plentiful if more than both is spare
+GROWTH_BYTES_PER_SECOND = 16 << 30  # more than a script can take
 MADV_FREE, MADV_HUGEPAGE, MADV_WIPEONFORK = 8, 14, 18  # not every build of Python has these names
 MARKS = b"\1" * (PART_BYTES // mmap.PAGESIZE)
 
@@ -30,9 +34,9 @@ class Reclaimed(OSError):
 
 
 class Part:
-    """A piece of the buffer. The kernel may reclaim each page of a *sealed* part until that page is written again.
+    """A piece of the buffer. The kernel may reclaim each page of an offered part until that page is written again.
 
-    A reclaimed page reads as zeros. seal() therefore replaces the first byte of each page by a mark.
+    A reclaimed page reads as zeros, so only a *sealed* part is offered. The first byte of each of its pages is a mark.
     """
 
     def __init__(self) -> None:
@@ -43,25 +47,39 @@ class Part:
             self.map.madvise(MADV_HUGEPAGE)
         self.first = -ctypes.addressof(ctypes.c_char.from_buffer(self.map)) % HUGE_PAGE_BYTES
         self.bytes = memoryview(self.map)[self.first : self.first + PART_BYTES]
-        self.hidden = b""  # the bytes that the marks have replaced
+        self.hidden = b""  # the bytes that the marks have replaced, while it is sealed
+        self.lock = _thread.allocate_lock()  # for `hidden`
         self.map[self.of_each_page(0)] = MARKS  # allocates the pages
 
     def of_each_page(self, offset: int) -> slice:
         return slice(self.first + offset, self.first + PART_BYTES, mmap.PAGESIZE)
 
     def seal(self) -> None:
-        self.hidden, self.map[self.of_each_page(0)] = self.map[self.of_each_page(0)], MARKS
-        self.map.madvise(MADV_FREE)
+        with self.lock:
+            self.hidden, self.map[self.of_each_page(0)] = self.map[self.of_each_page(0)], MARKS
+        if not buffer.is_watched():
+            self.offer()
 
-    def seems_intact(self) -> bool:
-        """Whether a reuse needs no new memory. It reads only a few marks."""
-        return all(self.bytes[:: HUGE_PAGE_BYTES // 8])
+    def offer(self) -> None:
+        with self.lock:
+            if self.hidden:
+                self.map.madvise(MADV_FREE)
+
+    def reuse(self) -> bool:
+        """Returns whether that needs no new memory. It reads only a few marks."""
+        if not all(self.bytes[:: HUGE_PAGE_BYTES // 8]):
+            return False
+        with self.lock:
+            self.hidden = b""
+        return True
 
     def unseal(self) -> bool:
         """Returns whether the part is intact. The marks are read after a write has secured each page."""
+        with self.lock:
+            hidden, self.hidden = self.hidden, b""
         self.map[self.of_each_page(1)] = self.map[self.of_each_page(1)]
         is_intact = self.map[self.of_each_page(0)] == MARKS
-        self.map[self.of_each_page(0)] = self.hidden
+        self.map[self.of_each_page(0)] = hidden
         return is_intact
 
 
@@ -69,10 +87,37 @@ class Buffer:
     """The parts of this process. A later save reuses them, because the first use of a page costs another copy."""
 
     def __init__(self) -> None:
-        self.parts: weakref.WeakSet[Part] = weakref.WeakSet()
+        self.parts: weakref.WeakValueDictionary[int, Part] = weakref.WeakValueDictionary()
         self.idle: list[Part] = []  # sealed
         self.has_lost_save = False
         self.most_parts, self.growth_seconds = 0, 0.0
+        self.watcher_pid = 0  # a forked child has no watcher
+        self.plenty_bytes = math.inf  # the watcher offers the buffer if less is spare
+
+    def is_watched(self) -> bool:
+        return self.watcher_pid == os.getpid()
+
+    def prepare(self, file_bytes: int) -> None:
+        """Plentiful memory is not offered, because some hosts reclaim all that they can every few seconds.
+
+        The watcher is unknown to the module threading, so a script that joins all threads does not wait for it.
+        """
+        self.plenty_bytes = max(PLENTY_BYTES, PLENTY_FILES * file_bytes)
+        if not (self.is_watched() or self.has_lost_save) and find_spare_bytes() >= self.plenty_bytes:
+            self.watcher_pid = os.getpid()
+            try:
+                _thread.start_new_thread(self.watch, ())
+            except RuntimeError:  # the job has a limit on its threads
+                self.watcher_pid = 0
+
+    def watch(self) -> None:
+        try:
+            while (spare_bytes := find_spare_bytes()) >= self.plenty_bytes:
+                time.sleep(min(spare_bytes / GROWTH_BYTES_PER_SECOND, 1))
+        finally:
+            self.watcher_pid = 0
+            for part in filter(None, (each() for each in self.parts.valuerefs())):
+                part.offer()
 
     def clock(self) -> float:
         """Times a pause for the schedule. It stands still while the buffer grows, because later saves do not wait."""
@@ -86,7 +131,7 @@ class Buffer:
         with contextlib.suppress(IndexError):
             while not self.has_lost_save:
                 part = self.idle.pop()
-                if part.seems_intact():
+                if part.reuse():
                     return part
         began = time.monotonic()
         if self.has_lost_save or find_spare_bytes() < 2 * max(file_bytes, PART_BYTES):
@@ -95,7 +140,7 @@ class Buffer:
             part = Part()
         except OSError:
             return None
-        self.parts.add(part)
+        self.parts[id(part)] = part
         if len(self.parts) > self.most_parts:
             self.most_parts, self.growth_seconds = len(self.parts), self.growth_seconds + time.monotonic() - began
         return part
@@ -103,6 +148,7 @@ class Buffer:
     def release(self) -> None:
         """Call it after a training's last save. An idle part counts in the process's resident size."""
         self.idle.clear()
+        self.plenty_bytes = math.inf
 
 
 buffer = Buffer()
@@ -119,8 +165,10 @@ class StagedFile:
         self.part_size = 0
 
     def expect(self, size: int) -> None:
-        """The approximate size of the whole file. Without it, the file has no buffer."""
-        self.expected_size = size
+        """The approximate size of the whole file."""
+        self.expected_size, self.may_buffer = size, self.may_buffer and size >= SMALL_BYTES
+        if self.may_buffer:
+            buffer.prepare(size)
 
     def reserve(self, size: int) -> Iterator[memoryview]:
         """Memory for the next `size` bytes, which the caller fills piece by piece. write() takes any that remain."""
@@ -139,7 +187,7 @@ class StagedFile:
         self.size += self.file.write(rest)
 
     def begin_part(self) -> bool:
-        if self.may_buffer and self.expected_size >= SMALL_BYTES:
+        if self.may_buffer:
             self.part, self.part_size = buffer.take(self.expected_size), 0
             self.may_buffer = self.part is not None
         return self.part is not None
