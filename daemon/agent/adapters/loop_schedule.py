@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Mapping, NamedTuple
 
 DEFAULT_SECONDS = 60  # the most work that a crash loses
+FIRST_WRITE_SECONDS = 10  # an estimate
 LONG_ITEM_SECONDS = 5  # a stop may not wait for such an item
 PAUSES_PER_INTERVAL = 100  # the default saves take less than 1% of the time
 HOST_BYTES_PER_SECOND = 20 << 20  # the most that the default saves write on average
@@ -19,9 +20,10 @@ def least_interval(pause_seconds: float, host_bytes: int) -> float:
 def default_interval(pause_seconds: float, write_seconds: float, host_bytes: int) -> float:
     """The seconds from one save to the next. The arguments are as in Cost.
 
-    A crash during the next write still resumes from the last save, so that write begins earlier by its duration.
+    A crash during the next write still resumes from the last save, and that write may take twice as long as the last.
     """
-    return max(DEFAULT_SECONDS - write_seconds, least_interval(pause_seconds, host_bytes))
+    next_write_seconds = 2 * write_seconds if pause_seconds else FIRST_WRITE_SECONDS
+    return max(DEFAULT_SECONDS - next_write_seconds, least_interval(pause_seconds, host_bytes))
 
 
 class Cost(NamedTuple):
