@@ -67,6 +67,7 @@ EXTRA_DIST += tests/bench/sweep.sh tests/bench/preempted.sh tests/bench/loop.sh 
 EXTRA_DIST += tests/bench/direct.sh tests/bench/programs.sh tests/bench/programs_systemd.sh tests/peers/slurm.sh
 EXTRA_DIST += tests/bench/fallback.sh tests/bench/hosts.sh tests/bench/catalog.sh tests/bench/pilot.sh tests/bench/plan.sh
 EXTRA_DIST += tests/bench/simulate.sh tests/bench/growth.sh tests/bench/http.sh tests/bench/http_load.py tests/bench/page.py
+EXTRA_DIST += tests/bench/goodput.sh tests/bench/goodput_training.py tests/bench/goodput_figures.py
 tests_bench_hosts_LDADD = $(SIM_LIBS)
 
 tests_bench_encrypt_SOURCES = tests/bench/encrypt.c $(tests_bench_shared)

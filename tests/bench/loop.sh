@@ -50,57 +50,32 @@ jq -cn --slurpfile plain plain.py.json --slurpfile wrapped wrapped.py.json '
     {name: "loop_memory_percent", value: (($b.memory / $a.memory - 1) * 100 | rounded), unit: "%", limit: 10,
      note: "a peak of \($b.memory | round) MiB against \($a.memory | round) MiB"}'
 
-# The pause of a save. Each of six items makes a step of Adam, times the other ways to save its trained state, and is
-# then saved. Before each timing, the disk is idle, and more memory than the state needs has just been used and freed.
-# A figure is the median of the four saves after the first.
+# What frozen weights add to the pause of a save. goodput.sh has the pause itself. Each of six items makes a step of Adam,
+# times two reads of the frozen weights, and is then saved. A time is the median of the four saves after the first.
 cat >pause.py <<'END'
-import json, os, shutil, statistics, sys, tempfile, threading, time, torch, torch.distributed.checkpoint, waferd
+import json, os, statistics, sys, threading, time, torch, waferd
 
-def await_idle():
-    for thread in threading.enumerate()[1:]:
-        thread.join(0 if thread.daemon else None)
-    shutil.rmtree("other", ignore_errors=True), os.mkdir("other"), os.sync()
-    # A virtual machine may return free memory to its host within seconds. Its next use then takes four times as long.
-    # A write uses the page cache and a copy uses anonymous memory, and using one kind does not prepare the other.
-    with tempfile.TemporaryFile(dir="other") as file:
-        file.writelines([bytes(1 << 20)] * 4 * trained_mib)
-        torch.ones(4 * trained_mib << 20, dtype=torch.uint8)
-
-def measure(name, function):
-    await_idle()
-    began = time.perf_counter()
-    result = function()
-    times[name].append(time.perf_counter() - began)
-    return result
-
-def state():
-    return {"model": model.state_dict(), "optimizer": optimizer.state_dict()}
-
-trained_mib, frozen_mib = map(int, sys.argv[1:])
-model = torch.nn.Sequential(*(torch.nn.Linear(2048, 2048, bias=False) for _ in range(trained_mib // 16)))
-frozen = [torch.rand(2048, 2048) for _ in range(frozen_mib // 16)]
+model = torch.nn.Linear(2048, 2048, bias=False)
+frozen = [torch.rand(2048, 2048) for _ in range(int(sys.argv[1]) // 16)]
 optimizer = torch.optim.Adam(model.parameters())
-times = {"waferd": [], "save": [], "async": [], "reads": []}
+times = {"waferd": [], "reads": []}
 for item in waferd.resumable(range(6)):
     if item:
         times["waferd"].append(time.perf_counter() - ended)
     optimizer.zero_grad(), model(torch.ones(2048)).sum().backward(), optimizer.step()
-    measure("save", lambda: torch.save(state(), "other/save.pt"))
-    measure("async", lambda: torch.distributed.checkpoint.async_save(state(), checkpoint_id="other")).result()
-    measure("reads", lambda: [each.sum() for each in 2 * frozen])
-    await_idle()
+    [each.join() for each in threading.enumerate()[1:] if not each.daemon], os.sync()
+    began = time.perf_counter()
+    [each.sum() for each in 2 * frozen]
     ended = time.perf_counter()
+    times["reads"].append(ended - began)
 print(json.dumps({name: statistics.median(each[1:5]) for name, each in times.items()}), file=open("pauses.json", "a"))
 END
-for sizes in '256 0' '16 0' '16 1024'; do
-    # shellcheck disable=SC2086 # two words
-    id=$(start --launch plain --set checkpoint.every.steps=1 "$python" pause.py $sizes) && run 0 wait --timeout 10m "$id" >&2 &&
+for frozen_mib in 0 1024; do
+    id=$(start --launch plain --set checkpoint.every.steps=1 "$python" pause.py $frozen_mib) && run 0 wait --timeout 10m "$id" >&2 &&
         logged "$id" 'the loop saves' >&2 || exit
 done
 jq -cs '
     def rounded: . * 100 | round / 100;
-    def ratio($name; $ours; $theirs; $what):
-        {$name, value: ($ours / $theirs | rounded), unit: "x", limit: 1, note: "\($ours | rounded) s against \($theirs | rounded) s, \($what)"};
-    ratio("loop_pause_vs_torch_save"; .[0].waferd; .[0].save; "for 256 MiB of weights with Adam"),
-    ratio("loop_pause_vs_async_save"; .[0].waferd; .[0].async; "for 256 MiB of weights with Adam"),
-    ratio("loop_frozen_vs_two_reads"; .[2].waferd - .[1].waferd; .[2].reads; "for 1 GiB of frozen weights")' pauses.json
+    (.[1].waferd - .[0].waferd) as $added |
+    {name: "loop_frozen_vs_two_reads", value: ($added / .[1].reads | rounded), unit: "x", limit: 1,
+     note: "\($added | rounded) s against \(.[1].reads | rounded) s, for 1 GiB of frozen weights"}' pauses.json
