@@ -49,6 +49,13 @@ class Loops(LoopCase):
     def test_each_shape_survives_two_crashes_and_a_move(self):
         self.assert_shapes_survive(SHAPES)
 
+    def test_a_tensor_passes_through_several_parts_of_the_buffer(self):
+        text = f"large = torch.arange(2_500_000.0, device=device)\n{EPOCHS}    large += 1\n"
+        text += "result = torch.equal(large.cpu(), torch.arange(6.0, 2_500_006.0))"
+        self.attempt(text, {3: crash})
+        second = self.attempt(text)
+        self.assertTrue(second.value["result"] and second.loaded[0] >= 2, second.output)
+
     def test_compiled_code_resumes(self):
         compiled = (
             "model = torch.compile(Net(3, 1).cuda()); optimizer = torch.optim.SGD(model.parameters(), 0.1, 0.9)\n"
