@@ -315,8 +315,9 @@ static void warn(const struct command *command, const Wafer__JobSpec *spec)
                      command->ssh_host);
     const Wafer__Limit *interval = spec->checkpoint ? spec->checkpoint->max_interval : NULL;
     if (interval && interval->us && !framework_saves_on_time(spec->program))
-        message_note(command, "warning: --save-every (checkpoint.max_interval) has no effect "
-                              "without the adapter of --framework transformers, lightning or pytorch");
+        message_note(command,
+                     "warning: --save-every (checkpoint.max_interval) has no effect "
+                     "without the adapter of --framework transformers, lightning or pytorch");
     if (interval && !interval->us && !framework_saves_privately(spec->program))
         message_note(command, "warning: --save-every never has no effect without the adapter of "
                               "--framework transformers or lightning");

@@ -97,7 +97,7 @@ class TrainerSaves(PrivateSaves):
         directory = tempfile.mkdtemp(dir=facts.HOME)
         with open(os.path.join(directory, "trainer_state.json"), "w") as file:
             json.dump({**self.saved["initial"], "global_step": self.saved["step"]}, file)
-        for name in *LOADS, "_load_rng_state":
+        for name in (*LOADS, "_load_rng_state"):
             self.override(trainer, name, lambda *_, **__: None)
         handler = trainer.callback_handler
         begin_training, begin_epoch = handler.on_train_begin, handler.on_epoch_begin
