@@ -452,7 +452,7 @@ class Source(Case):
             self.assertEqual(is_due, expected, (keys, unsaved))
 
     def test_the_default_interval(self):
-        rows = [(0, 0, 0, 50), (0.25, 4, 1 << 30, 52), (2, 4, 0, 200), (0.25, 4, 2000 << 20, 100), (0.5, 90, 0, 50)]
+        rows = [(0, 0, 0, 50), (0.25, 4, 1 << 30, 52), (2, 4, 0, 200), (0.25, 4, 3000 << 20, 100), (0.5, 90, 0, 50)]
         for *cost, expected in rows:
             self.assertEqual(default_interval(*cost), expected, cost)
 

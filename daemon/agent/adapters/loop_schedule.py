@@ -8,7 +8,7 @@ DEFAULT_SECONDS = 60  # the most work that a crash loses
 FIRST_WRITE_SECONDS = 10  # an estimate
 LONG_ITEM_SECONDS = 5  # a stop may not wait for such an item
 PAUSES_PER_INTERVAL = 100  # the default saves take less than 1% of the time
-HOST_BYTES_PER_SECOND = 20 << 20  # the most that the default saves write on average
+HOST_BYTES_PER_SECOND = 30 << 20  # the most that the default saves write on average
 CHECK_SECONDS = 0.25  # between two agreements of the ranks
 MOST_UNCHECKED = 32  # items
 
