@@ -289,7 +289,7 @@ class Saves(Case):
             def configure_optimizers(self):
                 return [torch.optim.Adam(layer.parameters()) for layer in self.layers[::3]]
 
-        self.assert_exact(Manual, steps=(4, 13))
+        self.assertEqual(self.assert_exact(Manual, steps=(4, 13)).field("loaded", "total"), [0])
 
     def test_workers_and_a_shorter_loader_with_a_generator(self):
         class Loading(Model):

@@ -329,7 +329,8 @@ class Private(Case):
                 vars(self).setdefault("parts", [(each for each in threading.enumerate())])
 
         class Opening(TrainerCallback):
-            file = None
+            def __init__(self):
+                self.file = None
 
             def on_epoch_begin(self, args, state, control, **_):
                 self.file = open(os.devnull, "w")  # noqa: SIM115
@@ -440,6 +441,39 @@ class Private(Case):
         attempt = self.job.run(train, {3: due, 5: revoke})
         self.assertEqual((attempt.field("private", "step"), attempt.warnings), ([3], ""))
         self.assertEqual(attempt.value, self.plain(train))
+
+    def test_the_order_of_the_trainers_columns_does_not_matter(self):
+        class Wide(Trainer):
+            def _set_signature_columns_if_needed(self):
+                self._signature_columns = ["x", "labels", *random.SystemRandom().sample("abcdefghijklm", 13)]
+
+        self.assert_exact(kind=Wide)
+
+    def test_an_evaluation_with_the_prefix_train_keeps_its_loss(self):
+        class Scoring(Trainer):
+            def evaluate(self, *_, **__):
+                loss = super().evaluate(metric_key_prefix="train")["train_loss"]
+                self.state.log_history.append({"loss": loss})
+                return super().evaluate()
+
+        self.assert_exact(kind=Scoring, **{STRATEGY: "epoch"})
+
+    def test_the_objects_of_a_subclasses_library_are_saved(self):
+        def script(at=None):
+            library = sys.modules["library"] = type(sys)("library")
+            exec("class Notes:\n    def __init__(self):\n        self.words = set()", vars(library))
+            notes = library.Notes()
+
+            class Noting(Trainer):
+                __module__ = "library"
+
+                def log(self, *words, **options):
+                    notes.words.add(f"step {self.state.global_step}")
+                    super().log(*words, **options)
+
+            return train(at, kind=Noting), sorted(notes.words)
+
+        self.assert_exact(script)
 
     def test_a_damaged_save_gives_way_to_the_one_before_it(self):
         self.job.crash(train, {5: due, 7: due, 9: crash})

@@ -42,6 +42,16 @@ for framework in transformers lightning; do
     trains --framework "$framework" --output-dir place.d ./place && ends 0 "$id" && logged "$id" "private saves: $(scratch "$id")/waferd-private\."
     ok "the adapter $framework gets a directory outside the job's own"
 done
+run 0 run --framework transformers --output-dir place.d sh -c 'test "$PYTHONHASHSEED" = 0'
+ok 'a set has the same order in each attempt'
+
+program table <<'END'
+if [ "$WAFER_ATTEMPT" = 1 ]; then begin && seq 100 >"$out/rows.csv" && private 5 && stored 5 && exit 1; fi
+: >"$out/rows.csv" && fact begun && fact loaded '"step": 5, "total": 900, "is_private": true' && private 9 && stored 9 && fact returned
+END
+trains ./table && ends 0 "$id" && logged "$id" 'resuming from the private save of step 5' && ! logged "$id" 'emptied\|no known resume point'
+ok 'the log names the private save of a restart, which restores the tables itself'
+
 run 0 run --framework lightning --output-dir place.d --save-every never ./place && logged "$(last_job)" 'private saves: none' && ! err_has 'no effect'
 ok '--save-every never turns private saves off'
 run 0 run --framework pytorch --save-every never ./place && logged "$(last_job)" 'private saves: none' && err_has 'never has no effect'

@@ -49,6 +49,9 @@ restart lightning 'seq 99 >out/metrics.csv' &&
     is "$id" .warning_count null
 ok 'a file that is written again with about its size gives no warning'
 
+restart lightning 'mv out/metrics.csv out/.waferd-metrics.csv' && ends 0 "$id" && is "$id" .warning_count null
+ok 'a table whose rows the adapter keeps gives no warning'
+
 for command in 'echo epoch >out/metrics.csv' 'rm out/metrics.csv'; do
     restart lightning "$command" &&
         ends 0 "$id" &&

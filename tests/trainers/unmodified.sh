@@ -13,8 +13,8 @@ has_plain_weights() { cmp plain/model.safetensors out/model.safetensors; }
 interrupted checkpoint-100/trainer_state.json checkpoint-150/trainer_state.json start --fallback gpu \
     --set "$short_grace" --framework transformers --output-dir out -- "$python" train.py
 survives 50 100
-{ has_plain_weights && is "$id" '.progress | "\(.step)/\(.max_steps)"' 200/200; } || print_log
-ok "it ends with a plain run's weights"
+{ logged "$id" 'resuming from the private save of step 50' && has_plain_weights && is "$id" '.progress | "\(.step)/\(.max_steps)"' 200/200; } || print_log
+ok "it has used a private save, and ends with a plain run's weights"
 
 # This script would reject the resume arguments, and tee would hide that. It waits for a preemption at step 70.
 { cat <<'END' && sed -n '/^import torch/,$p' train.py; } >strict.py

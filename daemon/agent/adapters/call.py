@@ -291,7 +291,8 @@ class Call:
         if self.rank:
             return
         self.compare_schedule()
-        facts.report("loaded", step=step, total=self.shape["total"], saves_on_request=self.saves_on_request)
+        source = {"is_private": True} if self.is_private else {}
+        facts.report("loaded", step=step, total=self.shape["total"], saves_on_request=self.saves_on_request, **source)
         self.keep("places", places=[name_of(place) for place in places if "://" not in place])
 
     def replan(self, total: int) -> None:

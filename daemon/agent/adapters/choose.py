@@ -432,7 +432,9 @@ def describe_start(case: Case, source: Source) -> Fact:
 def choose(history: History, situation: Situation, disk: Disk, attempt: Attempt) -> Choice:
     case = Case(history, situation, disk, attempt)
     source = next(filter(None, (rule(case) for rule in RULES)))
-    obstacle = AMBIGUITY if case.is_ambiguous() else case.past.misfit and f"one did not fit: {case.past.misfit}"
+    obstacle = (
+        AMBIGUITY if case.is_ambiguous() else case.past.misfit and f"a restart could not use one: {case.past.misfit}"
+    )
     choice = Choice(case.key, source, case.past.result, start=describe_start(case, source), private_obstacle=obstacle)
     is_scripts_choice = case.is_bound or (source.name and not source.is_replaced)
     is_as_plain_run = case.is_repeated() and case.is_ambiguous()  # the saves in its way belong to this attempt

@@ -31,7 +31,7 @@ uncaught  {id, error, is_distributed}
                         A process that had begun a call died of an uncaught exception other than KeyboardInterrupt,
                         or caught the exception of its call and exited with an error status.
                         `is_distributed`: torch.distributed or DistributedDataParallel has raised it.
-loaded    {step, total, saves_on_request}
+loaded    {step, total, saves_on_request, is_private?}
                         Rank 0 is about to train from that step. `total` is 0 if it is unknown.
 step      {step, loss?, total?}
                         From rank 0: the first and the last step, each logged loss, and about one step a second.

@@ -188,7 +188,9 @@ class Fit:
         batch = size * trainer.accumulate_grad_batches * trainer.world_size if isinstance(size, int) else None
         places = [str(each.dirpath) for each in self.savers() if each.dirpath]
         step = self.call.save["step"] if self.call.save and self.call.is_private else trainer.global_step
-        self.call.loaded(trainer.lightning_module, step, trainer.estimated_stepping_batches, batch, places)
+        # Lightning estimates the batches, but counts a step of each optimizer.
+        total = trainer.estimated_stepping_batches if len(trainer.optimizers) < 2 else max(trainer.max_steps, 0)
+        self.call.loaded(trainer.lightning_module, step, total, batch, places)
         if trainer.loggers and self.call.rank == 0:
             self.call.note(logs=logs.describe_positions(trainer))
 

@@ -198,10 +198,9 @@ class PrivateSaves(Writer):
 
     def give_up(self, reason: str, is_lasting: bool) -> NoReturn:
         """The trainer has passed the point at which it could start from another save. The next attempt does that."""
-        assert self.call.save
-        fields = {"reason": reason} if is_lasting else {}
-        self.call.report_unfit(**fields)
-        sys.exit(f"Waferd: the training cannot continue after step {self.call.save['step']}, because {reason}")
+        self.call.report_unfit(**({"reason": reason} if is_lasting else {}))
+        step = self.call.source_fact["step"]
+        sys.exit(f"Waferd: the training cannot resume from its private save of step {step}, because {reason}")
 
     @contextlib.contextmanager
     def restoring(self, topic: str) -> Iterator[None]:
@@ -251,5 +250,3 @@ class PrivateSaves(Writer):
             self.files.note_gone(save["files"] + save["gone"], state.places())
         state.release()
         self.step, self.saved_at = self.call.source_fact["step"], time.monotonic()
-        if self.rank == 0:
-            say(f"the training continues after step {self.step}")

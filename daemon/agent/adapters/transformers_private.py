@@ -16,7 +16,7 @@ from typing import Any, Callable, Iterator
 from . import facts
 from .call import Call
 from .loop_changes import Capture
-from .loop_kinds import derives_from
+from .loop_kinds import derives_from, is_project_module
 from .loop_level import explain, length_of
 from .loop_start import Unsavable
 from .private_saves import PrivateSaves
@@ -140,7 +140,11 @@ class TrainerSaves(PrivateSaves):
         loaded = [trainer.model, optimizer, trainer.lr_scheduler, trainer.state, *map(callbacks.get, stoppers)]
         collator = getattr(base.collate_fn, "data_collator", base.collate_fn)  # the Trainer wraps it to drop columns
         others = {"model": trainer.model, "dataset": base.dataset, "collator": collator, **callbacks}
-        return Roots({**others, **restored}, PACKAGES, OPENED, (), loaded * is_loaded, (*restored, *stoppers))
+        # A subclass's library, such as sentence-transformers, keeps state in its collator and its evaluators.
+        libraries = {cls.__module__.partition(".")[0] for cls in type(trainer).__mro__ if hasattr(cls, "train")}
+        opened = (*OPENED, *(f"{each}." for each in libraries - {*PACKAGES} if not is_project_module(each)))
+        columns = [trainer._signature_columns] if trainer._signature_columns else []  # their order is that of a set
+        return Roots({**others, **restored}, PACKAGES, opened, columns, loaded * is_loaded, (*restored, *stoppers))
 
     def begin_training(self, loader: Any, is_loaded: bool) -> None:
         """`is_loaded`: the library has loaded one of its own saves."""

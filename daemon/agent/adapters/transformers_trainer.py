@@ -363,7 +363,8 @@ class WaferdCallback(TrainerCallback):
     def log(self, log: Callable[..., Any], logs: Any, *words: Any, **options: Any) -> Any:
         """The summary's train_loss would cover only this attempt, with a divisor that differs between releases."""
         steps = self.trainer.state.global_step - self.loss_step
-        if "train_loss" in logs and "train_runtime" in logs and steps > 0:
+        is_summary = "train_loss" in logs and "total_flos" in logs  # an evaluation may have the prefix "train" too
+        if is_summary and steps > 0:
             logs["train_loss"] = self.mean_loss = self.sum_losses() / steps
         return log(logs, *words, **options)
 

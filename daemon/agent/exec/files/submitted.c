@@ -168,8 +168,8 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
     }
     if (hook && !has_python_path)
         strings_add(variables, text_format("PYTHONPATH=%s", hook));
-    /* A restarted loop needs the same order of a set, as in `vocabulary = list(set(words))`. */
-    if (framework_adapts_loops(program) && !has_hash_seed)
+    /* A restart needs the same order of a set, as in `labels = list(set(words))`. */
+    if ((framework_adapts_loops(program) || framework_saves_privately(program)) && !has_hash_seed)
         strings_add_all(variables, "PYTHONHASHSEED=0", NULL);
     /* `uv run` would point the user's own environment at this snapshot. */
     if (program->snapshot && shares_environment && !chooses_sync)

@@ -51,7 +51,8 @@ static bool needs_rescue(const struct rescue_step *step)
         start->replica || spec->program->interactive || (spec->fallback && spec->fallback->drill);
 
     return is_restart && resumption_point(step->resumption) <= POINT_GUESSED && !has_no_work &&
-           !spec->program->snapshot && !sharing_starts_over(start);
+           !step->resumption->has_private_save && !spec->program->snapshot &&
+           !sharing_starts_over(start);
 }
 
 /* Tasks would copy each other's saves, and the rules for data do not cover another copy. */

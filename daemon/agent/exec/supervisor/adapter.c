@@ -158,8 +158,11 @@ static void on_fact(void *userdata, const struct fact *fact)
             adapter_note_decline(&self->trainer.adapter);
         break;
     case FACT_LOADED:
-        /* A loop restores its own tables. */
-        if (fact->step > 0 && !framework_adapts_loops(self->attempt->spec->program))
+        if (fact->is_private)
+            job_log_note(&self->job_log, "resuming from the private save of step %" PRIu64,
+                         fact->step);
+        /* A private save and a loop's save restore the script's tables. */
+        else if (fact->step > 0 && !framework_adapts_loops(self->attempt->spec->program))
             trainer_look_for_emptied(self);
         progress->awaits_adapter = false;
         progress->has_adapter = true;

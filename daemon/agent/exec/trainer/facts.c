@@ -63,6 +63,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .is_local = json_is_true(json_object_get(object, "is_local")),
         .is_distributed = json_is_true(json_object_get(object, "is_distributed")),
         .has_option = json_is_true(json_object_get(object, "has_option")),
+        .is_private = json_is_true(json_object_get(object, "is_private")),
         .text = text_of(object, "text"),
         .detail = text_of(object, "detail"),
         .error = text_of(object, "error"),

@@ -47,7 +47,7 @@ struct fact {
     uint64_t process, job; /* 0: none */
     uint64_t time_s;       /* since 1970; likewise */
     double loss;           /* NaN: none */
-    bool has_total, saves_on_request, is_inline, is_local, is_distributed, has_option;
+    bool has_total, saves_on_request, is_inline, is_local, is_distributed, has_option, is_private;
     char *text, *detail, *error, *path, *call; /* each may be NULL */
 };
 

@@ -5,6 +5,7 @@
 #include <libgen.h>
 
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "exec/files/restore/restore.h"
 #include "exec/files/restore/resume.h"
 
@@ -83,8 +84,11 @@ int deleted_find_emptied(void *userdata, struct diag *diag)
             continue;
         owned(free) char *path = tree_path(&deleted->tree, file->path);
         uint64_t bytes = stat(path, &status) == 0 ? (uint64_t)status.st_size : 0;
+        const char *directory = dirname(path);
+        /* An adapter keeps the rows of a table that it continues; see lightning_logs.py. */
+        owned(free) char *rows = text_format("%s/.waferd-%s", directory, basename(file->path));
         /* The trainer deletes or sets aside the whole directory of an older save. */
-        if (bytes * 10 < file->bytes * 9 && access(dirname(path), F_OK) == 0)
+        if (bytes * 10 < file->bytes * 9 && access(directory, F_OK) == 0 && access(rows, F_OK) < 0)
             deleted->emptied = file->path;
     }
     return 0;
