@@ -42,7 +42,7 @@ id=$(submit --priority p3 --set checkpoint.grace=20s lightning.yaml) && within 3
     is "$id" ' | "\(.state)/\(.cause)"' PENDING/PREEMPTED
 ok 'a preempted Lightning job is pending again'
 step=$(field "$id" .progress.step) && run 0 cancel "$urgent" && within 300 has_verified "$id" $((step + 100)) &&
-    logged "$id" 'Restoring states .*out-lightning/' && ! has_event "$id" JOB_WARNING && is "$id" '.progress.loss > 0' true && run 0 cancel --now "$id"
-ok 'and resumes from its checkpoint'
+    logged "$id" 'resuming from the private save' && ! has_event "$id" JOB_WARNING && is "$id" '.progress.loss > 0' true && run 0 cancel --now "$id"
+ok 'and resumes from its private save'
 PATH=$system_path
 finish
