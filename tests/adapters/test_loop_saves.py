@@ -92,6 +92,7 @@ def reclaim_buffers():
 
     def reclaim(file):
         for part, _, _ in file.sealed:
+            part.offer()
             part.map.madvise(mmap.MADV_DONTNEED, part.first, mmap.PAGESIZE)
         drain(file)
 

@@ -61,6 +61,7 @@ def complete(file):
 
 def reclaim(part):
     """As the kernel does with one page."""
+    part.offer()
     part.map.madvise(mmap.MADV_DONTNEED, part.first, mmap.PAGESIZE)
 
 
@@ -90,6 +91,18 @@ class Buffer(Case):
                 self.assertEqual((len(file.sealed), len(buffer.parts)), (count, count))
                 self.assertEqual(os.path.getsize("file") == 0, count == 4)
                 self.assertTrue(complete(file) == DATA, count)
+
+        self.in_child(run)
+
+    def test_a_file_system_may_refuse_a_direct_write_or_take_a_part_of_it(self):
+        def run():
+            def write_some(number, pieces, offset):
+                return pwritev(number, [pieces[0][:4096]], offset)
+
+            pwritev = os.pwritev
+            for write in mock.Mock(side_effect=OSError(errno.EINVAL, "")), write_some:
+                with mock.patch.object(os, "pwritev", write):
+                    self.assertTrue(complete(stage("file", DATA)) == DATA)
 
         self.in_child(run)
 

@@ -11,6 +11,7 @@ import _thread
 import contextlib
 import ctypes
 import errno
+import fcntl
 import math
 import mmap
 import os
@@ -22,6 +23,7 @@ from .memory_limits import find_spare_bytes
 
 SMALL_BYTES = 1 << 20  # a smaller file needs no buffer
 PART_BYTES = 8 << 20
+BATCH_PARTS = 32
 HUGE_PAGE_BYTES = 2 << 20
 PLENTY_BYTES, PLENTY_FILES = 4 << 30, 4  # memory is plentiful if more than both is spare
 GROWTH_BYTES_PER_SECOND = 16 << 30  # more than a script can take
@@ -36,7 +38,8 @@ class Reclaimed(OSError):
 class Part:
     """A piece of the buffer. The kernel may reclaim each page of an offered part until that page is written again.
 
-    A reclaimed page reads as zeros, so only a *sealed* part is offered. The first byte of each of its pages is a mark.
+    A reclaimed page reads as zeros, so the first byte of each offered page is a mark.
+    Only a *sealed* part may be offered. No thread uses such a part.
     """
 
     def __init__(self) -> None:
@@ -47,36 +50,39 @@ class Part:
             self.map.madvise(MADV_HUGEPAGE)
         self.first = -ctypes.addressof(ctypes.c_char.from_buffer(self.map)) % HUGE_PAGE_BYTES
         self.bytes = memoryview(self.map)[self.first : self.first + PART_BYTES]
-        self.hidden = b""  # the bytes that the marks have replaced, while it is sealed
-        self.lock = _thread.allocate_lock()  # for `hidden`
+        self.is_sealed = False
+        self.hidden = b""  # the bytes that the marks have replaced, while it is offered
+        self.lock = _thread.allocate_lock()  # for both
         self.map[self.of_each_page(0)] = MARKS  # allocates the pages
 
     def of_each_page(self, offset: int) -> slice:
         return slice(self.first + offset, self.first + PART_BYTES, mmap.PAGESIZE)
 
     def seal(self) -> None:
-        with self.lock:
-            self.hidden, self.map[self.of_each_page(0)] = self.map[self.of_each_page(0)], MARKS
+        self.is_sealed = True
         if not buffer.is_watched():
             self.offer()
 
     def offer(self) -> None:
         with self.lock:
-            if self.hidden:
+            if self.is_sealed and not self.hidden:
+                self.hidden, self.map[self.of_each_page(0)] = self.map[self.of_each_page(0)], MARKS
                 self.map.madvise(MADV_FREE)
 
     def reuse(self) -> bool:
         """Returns whether that needs no new memory. It reads only a few marks."""
-        if not all(self.bytes[:: HUGE_PAGE_BYTES // 8]):
-            return False
         with self.lock:
-            self.hidden = b""
+            if self.hidden and not all(self.bytes[:: HUGE_PAGE_BYTES // 8]):
+                return False
+            self.is_sealed, self.hidden = False, b""
         return True
 
     def unseal(self) -> bool:
         """Returns whether the part is intact. The marks are read after a write has secured each page."""
         with self.lock:
-            hidden, self.hidden = self.hidden, b""
+            hidden, self.hidden, self.is_sealed = self.hidden, b"", False
+        if not hidden:
+            return True
         self.map[self.of_each_page(1)] = self.map[self.of_each_page(1)]
         is_intact = self.map[self.of_each_page(0)] == MARKS
         self.map[self.of_each_page(0)] = hidden
@@ -203,19 +209,42 @@ class StagedFile:
         self.end_part()
         self.file.flush()
 
+    def write_parts(self, pieces: list[memoryview], offset: int) -> None:
+        """A copy to the page cache would take CPU time from the training, so whole pages go straight to the disk."""
+        flags, done = fcntl.fcntl(self.file, fcntl.F_GETFL), 0
+        try:
+            fcntl.fcntl(self.file, fcntl.F_SETFL, flags | os.O_DIRECT)
+            pages = [each[: len(each) - len(each) % mmap.PAGESIZE] for each in pieces]
+            done = os.pwritev(self.file.fileno(), pages, offset)
+        except OSError as error:
+            if error.errno != errno.EINVAL:  # the file system has no direct writes
+                raise
+        finally:
+            fcntl.fcntl(self.file, fcntl.F_SETFL, flags)
+        self.file.seek(offset + done)
+        for piece in pieces:
+            self.file.write(piece[done:])
+            done = max(done - len(piece), 0)
+        self.file.flush()
+
     def drain(self) -> None:
-        """Write the buffered bytes, and sync the file. Raises OSError, which may be Reclaimed."""
+        """Write the buffered bytes, and sync the file. Raises OSError, which may be Reclaimed.
+
+        Each system call makes the training wait for the GIL, so plentiful memory is written in large batches.
+        """
         self.flush()
-        for part, offset, size in self.sealed:
+        rest = self.sealed
+        while rest:
+            count = BATCH_PARTS if buffer.is_watched() else 1
+            batch, rest = rest[:count], rest[count:]
             try:
-                if not part.unseal():
+                if not all([part.unseal() for part, _, _ in batch]):
                     buffer.has_lost_save = True
                     raise Reclaimed(errno.ENOMEM, os.strerror(errno.ENOMEM))
-                self.file.seek(offset)
-                self.file.write(part.bytes[:size])
+                self.write_parts([part.bytes[:size] for part, _, size in batch], batch[0][1])
             finally:
-                part.seal()
-        self.file.flush()
+                for part, _, _ in batch:
+                    part.seal()
         os.fsync(self.file.fileno())
 
     def close(self) -> None:
