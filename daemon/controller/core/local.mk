@@ -172,6 +172,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/usage/quota_rules.c daemon/controller/core/usage/quota_rules.h \
   daemon/controller/core/usage/quotas.c daemon/controller/core/usage/quotas.h \
   daemon/controller/core/usage/resource_use.c daemon/controller/core/usage/resource_use.h \
+  daemon/controller/core/usage/shares.c daemon/controller/core/usage/shares.h \
   daemon/controller/core/usage/statistics.c daemon/controller/core/usage/statistics.h \
   daemon/controller/core/usage/storage.c daemon/controller/core/usage/storage.h
 CORE_LIBS = libcore.a libscheduler.a libplan.a $(POLICY_LIBS)

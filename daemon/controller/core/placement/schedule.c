@@ -25,7 +25,7 @@
 #include "core/placement/spares.h"
 #include "core/fallback/waiters.h"
 #include "core/state/state.h"
-#include "core/usage/accounts.h"
+#include "core/usage/shares.h"
 #include "model/program_resources.h"
 
 /* So many that wait for a repair are passed over in search of the first that does not. */

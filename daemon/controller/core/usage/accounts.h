@@ -24,6 +24,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/duration.h"
 #include "record.pb-c.h"
 
 struct account;
@@ -31,6 +32,12 @@ struct core;
 struct job;
 struct quota_limits;
 struct quota_only;
+
+/* Rounds down, before 1970 too. */
+static inline int64_t day_of(int64_t us)
+{
+    return us / DAY_US - (us % DAY_US < 0);
+}
 
 /* For changes.c: the job has this state from now on; it will have another, or goes. */
 void account_join(struct core *core, struct job *job);
@@ -45,8 +52,8 @@ typedef int (*account_emit_fn)(void *userdata, const Wafer__UsageState *state);
 int accounts_save(const struct core *core, account_emit_fn emit, void *userdata);
 void account_load(struct core *core, const Wafer__UsageState *state);
 
-/* Of each account of the pool: the share factor as it is now. */
-void accounts_compute_shares(struct core *core, const char *pool);
+/* The system time that the account's running attempts have used, which no day has yet. */
+int64_t account_running_us(const struct core *core, const struct account *account);
 
 void accounts_check(const struct core *core); /* core_check() */
 void accounts_free(struct core *core);
