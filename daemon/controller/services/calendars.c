@@ -1,59 +1,24 @@
 #include "services/calendars.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
-#include "io/files.h"
+#include "io/zone_file.h"
 #include "log/log.h"
 #include "model/message.h"
 #include "model/relative_time.h"
 #include "runtime/daemon.h"
 
-#define ZONE_FILE_BYTES (64 << 10) /* the largest of tzdata has 4 KiB */
-
-/* Europe/Berlin, Etc/GMT+1: no way out of the directory. */
-static bool is_zone_name(const char *name)
-{
-    return *name && *name != '/' && *name != '.' && !strstr(name, "..") &&
-           strlen(name) < NAME_MAX &&
-           strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/._+-") ==
-               strlen(name);
-}
-
-static int read_zone(const char *name, struct zone **ret, struct diag *diag)
-{
-    const char *directory = getenv("TZDIR");
-    owned(free) char *path =
-        text_format("%s/%s", directory ? directory : "/usr/share/zoneinfo", name);
-    owned(free) uint8_t *bytes = memory_new(ZONE_FILE_BYTES);
-
-    if (!is_zone_name(name))
-        return diag_fail(diag, -EINVAL,
-                         "invalid time zone \"%.80s\"; use a name such as Europe/Berlin", name);
-    owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return diag_fail(diag, errno == ENOENT ? -EINVAL : -errno,
-                         "unknown time zone %s (%s: %m); use a name from tzdata", name, path);
-    ssize_t length = files_read_up_to(fd, bytes, ZONE_FILE_BYTES);
-    if (length < 0)
-        return diag_fail(diag, length == -EISDIR ? -EINVAL : (int)length, "%s: %m", path);
-    int r = zone_parse(bytes, (size_t)length, ret, diag);
-    return r < 0 ? diag_prefix(diag, r, "%s", path) : 0;
-}
-
 int calendars_expand(const Wafer__Calendar *calendar, int64_t now_us, struct calendar_windows *ret,
                      struct diag *diag)
 {
     owned(zone_free) struct zone *zone = NULL;
-    int r = calendar->zone ? read_zone(calendar->zone, &zone, diag) : 0;
+    int r = calendar->zone ? zone_file_read(calendar->zone, &zone, diag) : 0;
 
     return r < 0 ? r : calendar_expand(calendar, zone, now_us, ret, diag);
 }
@@ -67,7 +32,7 @@ void calendars_resolve_now(const struct daemon *daemon, Wafer__Calendar *calenda
 
     /* calendars_facts() reports an unknown zone. */
     if (strcasecmp(calendar->start, "now") != 0 ||
-        (calendar->zone && read_zone(calendar->zone, &zone, &diag) < 0))
+        (calendar->zone && zone_file_read(calendar->zone, &zone, &diag) < 0))
         return;
     /* Clocks show some local times twice, and a single window needs no zone. */
     if (calendar->every == WAFER__CALENDAR__EVERY__once)
@@ -84,12 +49,12 @@ void calendars_facts(const struct daemon *daemon, const Wafer__Calendar *calenda
 
     *ret = (struct fact_calendar){ .other_zones =
                                        memory_new(LIMIT_RESERVATIONS * sizeof(struct zone *)) };
-    int r = calendar->zone ? read_zone(calendar->zone, &ret->zone, diag) : 0;
+    int r = calendar->zone ? zone_file_read(calendar->zone, &ret->zone, diag) : 0;
     if (r == 0)
         r = calendar_expand(calendar, ret->zone, daemon_time_us(daemon), &windows, diag);
     for (size_t i = 0; i < LIMIT_RESERVATIONS && r == 0; i++) {
         const char *name = core_reservation_zone(daemon->core, i);
-        r = name ? read_zone(name, &ret->other_zones[i], diag) : 0;
+        r = name ? zone_file_read(name, &ret->other_zones[i], diag) : 0;
     }
     ret->refusal = r < 0 ? diag->text : NULL;
     ret->windows = windows.items;
@@ -113,7 +78,7 @@ static int settle(Wafer__ZonedTime *time, const char *field, struct diag *diag)
 
     if (!time || !time->zone)
         return 0;
-    int r = read_zone(time->zone, &zone, diag);
+    int r = zone_file_read(time->zone, &zone, diag);
     if (r == 0)
         r = zone_utc_sure_s(zone, time->zone, time->us / SECOND_US, &utc_s, diag);
     if (r == 0 && __builtin_mul_overflow(utc_s, SECOND_US, &time->us))
