@@ -25,6 +25,12 @@ static const char *scan(const char *text, size_t width, const char *after, int64
     return *text && strchr(after, *text) ? text + 1 : NULL;
 }
 
+/* Two digits, or one: spreadsheets omit the leading zero of a month, a day or an hour. */
+static const char *scan_short(const char *text, const char *after, int64_t *ret)
+{
+    return scan(text, 2, after, ret) ?: scan(text, 1, after, ret);
+}
+
 static const char *scan_fraction(const char *text, int64_t *ret_us)
 {
     size_t digits;
@@ -92,9 +98,9 @@ int timestamp_parse_offset(const char *text, int64_t *ret_us, int64_t *ret_offse
                            struct diag *diag)
 {
     int64_t year, month, day, hour, minute, second = 0, fraction_us = 0, offset_s;
-    const char *p = scan(scan(scan(text, 4, "-/", &year), 2, "-/", &month), 2, "Tt ", &day);
+    const char *p = scan_short(scan_short(scan(text, 4, "-/", &year), "-/", &month), "Tt ", &day);
 
-    p = scan(scan(p, 2, ":", &hour), 2, NULL, &minute);
+    p = scan(scan_short(p, ":", &hour), 2, NULL, &minute);
     const char *after_minutes = p;
     if (p && *p == ':')
         p = scan_fraction(scan(p + 1, 2, NULL, &second), &fraction_us);
@@ -112,9 +118,9 @@ int timestamp_parse_offset(const char *text, int64_t *ret_us, int64_t *ret_offse
 int timestamp_parse_local(const char *text, int64_t *ret_s, struct diag *diag)
 {
     int64_t year, month, day, hour, minute, second = 0;
-    const char *p = scan(scan(scan(text, 4, "-/", &year), 2, "-/", &month), 2, "Tt ", &day);
+    const char *p = scan_short(scan_short(scan(text, 4, "-/", &year), "-/", &month), "Tt ", &day);
 
-    p = scan(scan(p, 2, ":", &hour), 2, NULL, &minute);
+    p = scan(scan_short(p, ":", &hour), 2, NULL, &minute);
     if (p && *p == ':')
         p = scan(p + 1, 2, NULL, &second);
     if (!p || *p)
