@@ -4,7 +4,7 @@ proto_files = proto/value.proto proto/job.proto proto/platform.proto proto/site.
   proto/client.proto proto/view.proto proto/record.proto proto/agent.proto proto/api.proto proto/run.proto \
   proto/provenance.proto proto/series.proto proto/service.proto proto/step.proto proto/task.proto proto/files.proto \
   proto/vault.proto proto/governance.proto proto/http.proto proto/pilot.proto proto/pilot_report.proto proto/estimate.proto \
-  proto/simulation.proto
+  proto/simulation.proto proto/replay.proto
 proto_c = $(proto_files:.proto=.pb-c.c)
 proto_h = $(proto_files:.proto=.pb-c.h)
 EXTRA_DIST += $(proto_files)

@@ -17,6 +17,7 @@
 #include "platform.pb-c.h"
 #include "policy.pb-c.h"
 #include "series.pb-c.h"
+#include "replay.pb-c.h"
 #include "simulation.pb-c.h"
 #include "site.pb-c.h"
 #include "view.pb-c.h"
@@ -93,7 +94,7 @@ static const struct {
     { "wafer.diff/v1", &wafer__difference_list__descriptor, NULL },
     { "wafer.doctor/v1", &wafer__doctor__descriptor, NULL },
     { "wafer.reload/v1", &wafer__reload__descriptor, NULL },
-    { "wafer.replay/v1", &wafer__replay__descriptor, NULL },
+    { "wafer.replay/v1", &wafer__replay_report__descriptor, NULL },
     { "wafer.simulation/v1", &wafer__simulation__descriptor, NULL },
     { "wafer.whoami/v1", &wafer__whoami_item__descriptor, NULL },
     { "wafer.removal/v1", &wafer__removal__descriptor, NULL },

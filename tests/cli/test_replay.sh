@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 54
+plan 59
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -277,6 +277,42 @@ END
 alone replay -o json --systems 2048 --per-gpu tres.txt
 exits 0 && [ "$(jq -c '[.unit, .jobs, .items[0].measures.system_s, [.omissions[].jobs]]' out)" = '["gpu",3,204832,[1,2]]' ]
 ok "AllocTRES gives the GPUs in all, or by type"
+
+cat >twice.txt <<END
+JobID|Submit|Start|Elapsed|Timelimit|NNodes
+1|2026-10-05 8:00|2026-10-05 8:10|01:00:00|02:00:00|2
+2|2026-10-05 8:00|2026-10-05 9:10|02:00:00|01:00:00|2
+3|2026-10-05 9:00|None|01:00:00|01:00:00|2
+1|2026-10-05 8:00|2026-10-05 8:10|01:00:00|02:00:00|2
+END
+alone replay --strict --systems 2 twice.txt
+exits 0 && out_has 'twice.txt: 3 jobs' &&
+    out_has 'merged 1: repeats another row (20.0% of the system-hours); first at line 5' &&
+    out_has 'shortened 1: ran beyond its time limit (20.0% of the system-hours); first at line 3' &&
+    alone replay -o plain --systems 2 twice.txt && err_has 'warning: merged 1' && [ "$(wc -l <out)" -eq 1 ]
+ok "the heading counts the rows that are merged or shortened"
+
+alone replay --systems 2 twice.txt
+grep -Eq '^ +- +recorded +- +2 +00:40:00 .* 01:10:00 ' out &&
+    alone replay -o json --systems 2 twice.txt && jq -e '.recorded.mean_wait_ms == 2400000 and .changes[0].rows == 1' out >difference
+ok "a row gives the recorded waits"
+
+sed '1s/ -1 / 30 /; 2s/ -1 / 0 /' three.swf >waits.swf
+alone replay --systems 4 waits.swf
+grep -Eq ' recorded +- +2 +00:00:15 ' out && alone replay --systems 4 three.swf && ! grep -q recorded out
+ok "SWF has them in its third column"
+
+printf '%s\n' 'JobID|Constraints|Submit|Elapsed|NNodes' '1|a100|h100|0|60|1' >bar.txt
+alone replay --systems 4 bar.txt
+exits 65 && err_has 'export fewer columns, or give it a tab as --delimiter)' && ! grep -q 'add -P' err &&
+    printf 'JobID\tConstraints\tSubmit\tElapsed\tNNodes\n1\ta100|h100\t0\t60\t1\n' >tab.txt &&
+    alone replay --strict --systems 4 tab.txt && exits 0
+ok "a value with a | gets advice that works"
+
+alone replay --systems 4 --schedule /dev/stdout three.swf
+exits 64 && err_has '--schedule cannot write to standard output' &&
+    alone replay --systems 4 --report /dev/fd/1 three.swf && exits 64 && err_has '--report cannot write'
+ok "standard output is refused as an output file"
 
 cut -d '|' -f 1-4 shared.txt >nodes.txt
 alone replay --systems 16 --per-gpu nodes.txt

@@ -37,6 +37,28 @@ selects 1 dated.swf.gz --since 2026-10-02 && simulate --trace dated.swf.gz && ho
     "$top_builddir/wafer" -o json simulate --trace - <dated.swf.gz >out && holds '.trace.jobs == 2'
 ok 'the header of SWF gives the dates and the default size, also from standard input'
 
+# UnixStartTime is 02:00 in Stockholm, and the second job comes at 01:00 of the next day.
+zoned() { printf '; %s\n' 'UnixStartTime: 1790812800' "TimeZoneString: $1" && swf 1 0 && swf 2 82800; }
+zoned Europe/Stockholm >zoned.swf && zoned Europe/Atlantis >unknown.swf
+selects 1 zoned.swf --since 2026-10-02 && selects 1 zoned.swf --until 2026-10-02T00:30 &&
+    selects 2 zoned.swf --until 2026-10-02T00:30Z && selects 2 unknown.swf --until 2d &&
+    run 64 simulate --trace unknown.swf --pool 1 --since 2026-10 && err_has 'unknown time zone Europe/Atlantis'
+ok 'a date without an offset is on the clock of TimeZoneString'
+
+cat >joined.txt <<'END'
+JobID|Submit|Eligible|Start|Elapsed|Timelimit|NNodes|State
+1|2026-10-31T08:00:00|2026-10-31T08:00:00|2026-10-31T08:00:00|01:00:00|02:00:00|2|REQUEUED
+1|2026-10-31T09:00:00|2026-10-31T09:02:00|2026-10-31T09:32:00|01:00:00|02:00:00|2|COMPLETED
+JobID|Submit|Eligible|Start|Elapsed|Timelimit|NNodes|State
+1|2026-10-31T09:00:00|2026-10-31T09:02:00|2026-10-31T09:32:00|01:00:00|02:00:00|2|COMPLETED
+2|2026-11-01T08:00:00|2026-11-01T08:00:00|2026-11-01T08:00:00|02:00:00|01:00:00|1|TIMEOUT
+END
+run 0 simulate --trace joined.txt --pool 2 && out_has 'joined.txt: 3 jobs' && out_has 'the recorded mean wait is 00:10:00' &&
+    out_has 'merged 1: repeats another row (25.0% of the system-hours); first at line 5' &&
+    out_has 'shortened 1: ran beyond its time limit (12.5% of the system-hours); first at line 6' &&
+    selects 1 joined.txt --since 2026-11 && holds '[.trace.changes[] | [.action, .hours_ppm]] == [["shortened", 500000]]'
+ok 'each run of a requeued job counts once, and the heading has the changes of the selected jobs'
+
 refuses() { # STATUS TEXT OPTION...
     code=$1 text=$2 && shift 2 && run "$code" simulate "$@" && err_has "$text"
     ok "$*: $text"
@@ -98,7 +120,8 @@ endless() { # HEADER ROW
     { echo "$1" && yes "$2"; } | "$top_builddir/wafer" simulate --trace - --pool 4 >out 2>err
     [ $? -eq 64 ] && err_has 'more than 500000 jobs; select a part with --since and --until'
 }
-endless '; SWF' "$(swf 1 0)" && endless submit,duration,nodes 5,60,1
+endless '; SWF' "$(swf 1 0)" && endless submit,duration,nodes 5,60,1 &&
+    endless '; Preemption: Yes' '1 0 -1 60 1 -1 -1 1 60 -1 3 1 1 1 1 1 -1 -1'
 ok 'a trace of over 500,000 jobs is refused before its end'
 awk 'BEGIN { for (i = 0; i <= 500000; i++) print i, i * 60, "-1 60 1 -1 -1 1 60 -1 1 1 1 1 1 1 -1 -1" }' >large.swf
 selects 60 large.swf --since 1d --until 25h && run 64 simulate --trace large.swf --pool 4 --until 9999d && err_has 'select 500001 jobs'

@@ -34,8 +34,8 @@ round() {
 }
 has_ended() { [ "$(wafer -o json ls | jq .total)" = 0 ]; }
 rounds() { for n in 1 2 3; do round "$n" >/dev/null && within 120 has_ended || return; done; }
-sacct() { "$top_builddir/slurm-bin/sacct" -aXP -S 2000-01-01 -E 2100-01-01 "$@"; }
-rounds && sacct -o JobIDRaw,User,Account,Partition,QOS,Submit,Eligible,Start,Elapsed,Timelimit,NNodes,State >jobs.txt &&
+sacct() { "$top_builddir/slurm-bin/sacct" -aDXP -S 2000-01-01 -E 2100-01-01 "$@"; }
+rounds && sacct -o JobIDRaw,User,Account,Partition,QOS,Submit,Eligible,Start,Elapsed,Timelimit,NNodes,AllocTRES,ReqMem,State >jobs.txt &&
     same "$(grep -c 'COMPLETED$' jobs.txt)" 33 && grep -q PREEMPTED waferd.log
 ok '33 jobs run, and some are preempted'
 

@@ -10,7 +10,8 @@
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/view/output.h"
-#include "view.pb-c.h"
+#include "cli/view/reports/trace_page.h"
+#include "replay.pb-c.h"
 
 static const enum flag_id passed_on[] = {
     FLAG_REPLAY_SYSTEMS, FLAG_BACKFILL, FLAG_ORDER,       FLAG_ESTIMATES,
@@ -175,7 +176,7 @@ static bool has_measure(const Wafer__ReplayRun *run, size_t measure)
 }
 
 /* Of several runs, is this the best (or one of the best) by that measure? */
-static bool is_best(const Wafer__Replay *replay, size_t run, const struct measure *measure)
+static bool is_best(const Wafer__ReplayReport *replay, size_t run, const struct measure *measure)
 {
     uint64_t value = measure->of(replay->items[run]);
     bool differs = false;
@@ -199,7 +200,22 @@ static const struct column columns[] = {
     { "LOST", 0, 0, true },
 };
 
-static void print_runs(const struct command *command, const Wafer__Replay *replay)
+/* The trace does not say how many systems were up, so this row has no utilisation. */
+static void add_recorded(struct table *table, Wafer__ReplayMeasures *recorded, size_t shown)
+{
+    const Wafer__ReplayRun run = { .measures = recorded };
+
+    table_cell(table, STYLE_NONE, NULL);
+    table_cell(table, STYLE_NONE, "recorded");
+    table_cell(table, STYLE_NONE, NULL);
+    table_cell(table, STYLE_NONE, units_grouped(recorded->jobs).text);
+    for (size_t m = 0; m < shown; m++)
+        table_cell(table, STYLE_NONE,
+                   m != UTIL && has_measure(&run, m) ? measures[m].text(measures[m].of(&run)).text
+                                                     : NULL);
+}
+
+static void print_runs(const struct command *command, const Wafer__ReplayReport *replay)
 {
     size_t shown = ELEMENTS(measures) - !replay->failures; /* LOST is the last */
     owned(table_free) struct table *table =
@@ -220,6 +236,8 @@ static void print_runs(const struct command *command, const Wafer__Replay *repla
                              measures[m].text(measures[m].of(run)).text);
         }
     }
+    if (replay->recorded && !command_has(command, FLAG_QUIET))
+        add_recorded(table, replay->recorded, shown);
     table_print(table, !command_has(command, FLAG_NO_HEADER));
 }
 
@@ -256,7 +274,7 @@ static void print_omission(const struct command *command, const Wafer__ReplayOmi
                 omission->text);
 }
 
-static bool has_orders(const Wafer__Replay *replay)
+static bool has_orders(const Wafer__ReplayReport *replay)
 {
     for (size_t i = 1; i < replay->n_items; i++)
         if (replay->items[i]->order != replay->items[0]->order)
@@ -264,7 +282,7 @@ static bool has_orders(const Wafer__Replay *replay)
     return false;
 }
 
-static void print_failures(const struct command *command, const Wafer__Replay *replay)
+static void print_failures(const struct command *command, const Wafer__ReplayReport *replay)
 {
     owned(free) char *seed =
         replay->has_seed ? text_format(", seed %" PRIu64, replay->seed) : text_copy("");
@@ -285,23 +303,27 @@ static void print_failures(const struct command *command, const Wafer__Replay *r
                     units_grouped(replay->items[i]->restarts).text);
 }
 
-static const char *unit_note(const Wafer__Replay *replay)
+static const char *unit_note(const Wafer__ReplayReport *replay)
 {
     if (!replay->has_unit)
         return "";
-    return replay->unit == WAFER__REPLAY__UNIT__gpu ? "; a system is one GPU" : "; a system is one node";
+    return replay->unit == WAFER__REPLAY_REPORT__UNIT__gpu ? "; a system is one GPU" : "; a system is one node";
 }
 
-static void print_people(const struct command *command, const Wafer__Replay *replay)
+static void print_people(const struct command *command, const Wafer__ReplayReport *replay)
 {
     if (!command_has(command, FLAG_QUIET)) {
         output_line(command, "%s: %s jobs, %s limits, ties %s%s", replay->trace,
                     units_grouped(replay->jobs).text,
-                    flag_value(&wafer__replay__estimates__descriptor, (int)replay->estimates).text,
-                    flag_value(&wafer__replay__ties__descriptor, (int)replay->ties).text,
+                    flag_value(&wafer__replay_report__estimates__descriptor, (int)replay->estimates).text,
+                    flag_value(&wafer__replay_report__ties__descriptor, (int)replay->ties).text,
                     unit_note(replay));
         for (size_t i = 0; i < replay->n_omissions; i++)
             print_omission(command, replay->omissions[i]);
+        for (size_t i = 0; i < replay->n_changes; i++) {
+            owned(free) char *text = trace_page_describe_change(replay->changes[i]);
+            output_line(command, "  %s", text);
+        }
         for (size_t i = 0; i < replay->n_items; i++) /* by size: once for all rules of one */
             if (replay->items[i]->too_wide &&
                 (i == 0 || replay->items[i]->systems != replay->items[i - 1]->systems))
@@ -325,12 +347,16 @@ static void print_people(const struct command *command, const Wafer__Replay *rep
 }
 
 /* The records have no column for the skipped lines of the trace, so those go to stderr. */
-static void print_plain(const struct command *command, const Wafer__Replay *replay)
+static void print_plain(const struct command *command, const Wafer__ReplayReport *replay)
 {
     for (size_t i = 0; i < replay->n_omissions; i++)
         message_note(command, "warning: skipped %s: %s; first at line %" PRIu64,
                      units_grouped(replay->omissions[i]->jobs).text, replay->omissions[i]->cause,
                      replay->omissions[i]->line);
+    for (size_t i = 0; i < replay->n_changes; i++) {
+        owned(free) char *text = trace_page_describe_change(replay->changes[i]);
+        message_note(command, "warning: %s", text);
+    }
     for (size_t i = 0; i < replay->n_items; i++) {
         const Wafer__ReplayRun *run = replay->items[i];
         struct record record = { 0 };
@@ -354,16 +380,16 @@ int run_replay(const struct command *command)
         return exit;
     replay_arguments(command, words);
     exit = helper_run(command, "wafer-replay", (const char *const *)words,
-                      &wafer__replay__descriptor, &answer);
+                      &wafer__replay_report__descriptor, &answer);
     for (size_t i = 0; words[i]; i++)
         free(words[i]);
     if (exit)
         return exit;
-    Wafer__Replay *replay = (Wafer__Replay *)answer;
+    Wafer__ReplayReport *replay = (Wafer__ReplayReport *)answer;
     if (command->format == FORMAT_PLAIN)
         print_plain(command, replay);
     else if (!output_document(command, &replay->base))
         print_people(command, replay);
-    wafer__replay__free_unpacked(replay, NULL);
+    wafer__replay_report__free_unpacked(replay, NULL);
     return 0;
 }

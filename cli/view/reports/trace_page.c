@@ -131,6 +131,13 @@ static const char *unit_note(const Wafer__Simulation__Trace *trace)
     return strcmp(trace->unit, "gpu") == 0 ? "; a system is one GPU" : "; a system is one node";
 }
 
+char *trace_page_describe_change(const Wafer__TraceChange *change)
+{
+    return text_format("%s %s: %s (%.1f%% of the system-hours); first at line %" PRIu64,
+                       change->action, units_grouped(change->rows).text, change->cause,
+                       change->hours_ppm / 1e4, change->line);
+}
+
 static void print_heading(const struct command *command, const Wafer__Simulation *simulation)
 {
     const Wafer__Simulation__Trace *trace = simulation->trace;
@@ -146,6 +153,13 @@ static void print_heading(const struct command *command, const Wafer__Simulation
         output_line(command, "  skipped %s: %s; first at line %" PRIu64,
                     units_grouped(trace->omissions[i]->jobs).text, trace->omissions[i]->cause,
                     trace->omissions[i]->line);
+    for (size_t i = 0; i < trace->n_changes; i++) {
+        owned(free) char *text = trace_page_describe_change(trace->changes[i]);
+        output_line(command, "  %s", text);
+    }
+    if (trace->recorded_wait_s)
+        output_line(command, "  the recorded mean wait is %s",
+                    units_seconds((trace->recorded_wait_s->micro + 500000) / 1000000).text);
     if (trace->without_limit)
         output_line(command,
                     "  %s without a time limit: the policy's default applies, or else the run time "

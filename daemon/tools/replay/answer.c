@@ -6,12 +6,14 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "model/message.h"
 #include "replay/classes.h"
 #include "replay/drive.h"
 #include "replay/failures.h"
 #include "replay/measure.h"
 #include "replay/options.h"
 #include "replay/trace.h"
+#include "replay/trace_changes.h"
 
 static uint64_t rounded(double value, double scale)
 {
@@ -47,7 +49,7 @@ static Wafer__ReplayOmission *omission_new(const char *cause, const struct trace
     return item;
 }
 
-static void add_omissions(Wafer__Replay *answer, const struct trace *trace)
+static void add_omissions(Wafer__ReplayReport *answer, const struct trace *trace)
 {
     answer->omissions = memory_new(TRACE_CAUSES * sizeof(*answer->omissions));
     for (int cause = 0; cause < TRACE_CAUSES; cause++) {
@@ -58,7 +60,7 @@ static void add_omissions(Wafer__Replay *answer, const struct trace *trace)
     }
 }
 
-static void add_failures(Wafer__Replay *answer, const struct options *options,
+static void add_failures(Wafer__ReplayReport *answer, const struct options *options,
                          const struct failures *record)
 {
     answer->failures = utf8_repair(options->failures, strlen(options->failures));
@@ -70,23 +72,30 @@ static void add_failures(Wafer__Replay *answer, const struct options *options,
         answer->failure_omission = omission_new(FAILURES_MALFORMED, &record->malformed);
 }
 
-Wafer__Replay *answer_new(const struct options *options, const struct trace *trace,
+Wafer__ReplayReport *answer_new(const struct options *options, const struct trace *trace,
                           const struct failures *record)
 {
     size_t runs = options->backfill_count * options->order_count *
                   (options->systems_count ? options->systems_count : 1);
-    Wafer__Replay *answer = NEW(Wafer__Replay);
+    Wafer__ReplayReport *answer = NEW(Wafer__ReplayReport);
 
-    wafer__replay__init(answer);
+    wafer__replay_report__init(answer);
     answer->schema = text_copy("wafer.replay/v1");
     answer->trace = utf8_repair(options->trace, strlen(options->trace));
     answer->jobs = trace->count;
-    answer->estimates = options->actual_estimates ? WAFER__REPLAY__ESTIMATES__actual
-                                                  : WAFER__REPLAY__ESTIMATES__requested;
-    answer->ties = (Wafer__Replay__Ties)options->ties;
+    answer->estimates = options->actual_estimates ? WAFER__REPLAY_REPORT__ESTIMATES__actual
+                                                  : WAFER__REPLAY_REPORT__ESTIMATES__requested;
+    answer->ties = (Wafer__ReplayReport__Ties)options->ties;
     answer->has_unit = trace->unit != TRACE_UNIT_UNKNOWN;
-    answer->unit = trace->unit == TRACE_UNIT_GPU ? WAFER__REPLAY__UNIT__gpu : WAFER__REPLAY__UNIT__node;
+    answer->unit = trace->unit == TRACE_UNIT_GPU ? WAFER__REPLAY_REPORT__UNIT__gpu : WAFER__REPLAY_REPORT__UNIT__node;
     add_omissions(answer, trace);
+    for (enum trace_change_kind kind = 0; kind < TRACE_CHANGE_KINDS; kind++) {
+        Wafer__TraceChange *change = trace_changes_count(trace, kind);
+        if (change)
+            MESSAGE_APPEND(answer, changes, change);
+    }
+    const struct measures recorded = measure_recorded(trace);
+    answer->recorded = recorded.jobs ? measures_new(&recorded) : NULL;
     if (options->failures)
         add_failures(answer, options, record);
     answer->items = memory_new(runs * sizeof(*answer->items));
@@ -115,7 +124,7 @@ static void add_queues(Wafer__ReplayRun *run, const struct trace *trace,
     }
 }
 
-void answer_add(Wafer__Replay *answer, const struct trace *trace,
+void answer_add(Wafer__ReplayReport *answer, const struct trace *trace,
                 const struct replay_options *options, const struct replay_result *result,
                 const struct measured *measured)
 {

@@ -2,7 +2,7 @@
 #ifndef WAFERD_REPLAY_ANSWER_H
 #define WAFERD_REPLAY_ANSWER_H
 
-#include "view.pb-c.h"
+#include "replay.pb-c.h"
 
 struct failures;
 struct measured;
@@ -12,9 +12,9 @@ struct replay_result;
 struct trace;
 
 /* `record`: of failures, if one was given. */
-Wafer__Replay *answer_new(const struct options *options, const struct trace *trace,
+Wafer__ReplayReport *answer_new(const struct options *options, const struct trace *trace,
                           const struct failures *record);
-void answer_add(Wafer__Replay *answer, const struct trace *trace,
+void answer_add(Wafer__ReplayReport *answer, const struct trace *trace,
                 const struct replay_options *options, const struct replay_result *result,
                 const struct measured *measured);
 

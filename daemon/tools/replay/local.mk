@@ -18,6 +18,7 @@ libreplay_a_SOURCES = \
   daemon/tools/replay/rows.c daemon/tools/replay/rows.h \
   daemon/tools/replay/series.c daemon/tools/replay/series.h \
   daemon/tools/replay/trace.c daemon/tools/replay/trace.h daemon/tools/replay/trace_inside.h \
+  daemon/tools/replay/trace_changes.c daemon/tools/replay/trace_changes.h \
   daemon/tools/replay/trace_table.c \
   daemon/tools/replay/trace_swf.c \
   daemon/tools/replay/usage.c daemon/tools/replay/usage.h

@@ -96,6 +96,15 @@ static bool is_same_file(const char *output, const char *input)
     return r == 0 && S_ISREG(a.st_mode) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
+/* Standard output is the pipe on which wafer reads the result. */
+static bool is_standard_output(const char *path)
+{
+    struct stat a, b;
+
+    return path && stat(path, &a) == 0 && fstat(STDOUT_FILENO, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
 static int check_outputs(const struct options *options)
 {
     owned(free) char *policy =
@@ -111,6 +120,10 @@ static int check_outputs(const struct options *options)
                         is_report ? "report" : "schedule", inputs[i]);
         return fail(EX_USAGE, text);
     }
+    if (is_standard_output(options->schedule))
+        return fail(EX_USAGE, "--schedule cannot write to standard output; name a file");
+    if (is_standard_output(options->report))
+        return fail(EX_USAGE, "--report cannot write to standard output; name a file");
     if (is_same_file(options->schedule, options->report))
         return fail(EX_USAGE, "--schedule and --report must name different files");
     return 0;
@@ -166,7 +179,7 @@ static int write_picture(const struct options *options, const struct trace *trac
     return cannot_write(options->report);
 }
 
-static int write_answer(const Wafer__Replay *answer)
+static int write_answer(const Wafer__ReplayReport *answer)
 {
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
     size_t length = message_pack(&answer->base, &packed);
@@ -383,7 +396,7 @@ static int read_classes(const struct options *options, const struct trace *trace
 
 static int run(const struct options *options, const struct trace *trace,
                const struct replay_options *chosen, struct progress *progress,
-               Wafer__Replay *answer)
+               Wafer__ReplayReport *answer)
 {
     struct replay_result result;
     struct measured measured;
@@ -432,7 +445,7 @@ static int run_all(const struct options *options, const struct trace *trace,
                    const struct pool_groups *pool, const struct failures *record,
                    const struct policies *policies)
 {
-    Wafer__Replay *answer = answer_new(options, trace, record);
+    Wafer__ReplayReport *answer = answer_new(options, trace, record);
     struct progress progress = { .is_terminal = isatty(STDERR_FILENO) };
     int exit = 0;
 
@@ -462,7 +475,7 @@ static int run_all(const struct options *options, const struct trace *trace,
     }
     if (!exit)
         exit = write_answer(answer);
-    wafer__replay__free_unpacked(answer, NULL);
+    wafer__replay_report__free_unpacked(answer, NULL);
     return exit;
 }
 

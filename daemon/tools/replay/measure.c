@@ -173,6 +173,21 @@ void measure(const struct trace *trace, const struct replay_result *result, uint
     free(waits_s);
 }
 
+struct measures measure_recorded(const struct trace *trace)
+{
+    struct sums sums = { .waits_s = memory_new((trace->count + 1) * sizeof(*sums.waits_s)) };
+
+    for (size_t i = 0; i < trace->count; i++) {
+        const struct trace_job *job = &trace->jobs[i];
+        int64_t start_s = job->submit_s + job->wait_s;
+        if (job->has_wait)
+            sums_add(&sums, job, start_s, start_s + job->run_s);
+    }
+    struct measures ret = sums_end(&sums);
+    free(sums.waits_s);
+    return ret;
+}
+
 void measured_done(struct measured *measured)
 {
     free(measured->queues);

@@ -47,6 +47,8 @@ struct measured {
 
 void measure(const struct trace *trace, const struct replay_result *result, uint32_t systems,
              struct measured *ret);
+/* Of the jobs whose start the trace has, as they ran on its site. */
+struct measures measure_recorded(const struct trace *trace);
 void measured_done(struct measured *measured);
 
 #endif

@@ -26,7 +26,7 @@ static const char *const causes[] = {
     [TRACE_NO_RUN] = "has no run time",
     [TRACE_NO_REQUEST] = "has no time limit",
     [TRACE_NO_SUBMIT] = "was submitted before the trace began",
-    [TRACE_PARTIAL] = "is a partial execution of another job",
+    [TRACE_PARTIAL] = "is a partial execution of a job that has a summary line",
     [TRACE_NOT_ENDED] = "has not ended",
     [TRACE_NOT_ELIGIBLE] = "has no Eligible time",
 };
@@ -95,7 +95,7 @@ uint32_t trace_queue(struct trace *trace, const char *name)
     return (uint32_t)trace->queue_count;
 }
 
-static uint32_t name_number(int64_t value)
+static uint32_t positive_or_zero(int64_t value)
 {
     return value > 0 && value <= UINT32_MAX ? (uint32_t)value : 0;
 }
@@ -131,6 +131,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
     }
     if (entry->request_s <= 0)
         trace_omit(trace, line, TRACE_NO_REQUEST);
+    bool has_wait = entry->wait_s >= 0 && entry->wait_s <= TRACE_SPAN_MAX_S;
     ARRAY_RESERVE(trace->jobs, trace->count, trace->capacity);
     trace->jobs[trace->count++] = (struct trace_job){
         .id = (uint64_t)entry->id,
@@ -139,13 +140,20 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
         .request_s = entry->request_s,
         .systems = (uint32_t)entry->systems,
         .width = (uint32_t)entry->width,
-        .user = name_number(entry->user),
-        .queue = name_number(entry->queue),
-        .project = name_number(entry->project),
-        .qos = name_number(entry->qos),
+        .user = positive_or_zero(entry->user),
+        .queue = positive_or_zero(entry->queue),
+        .project = positive_or_zero(entry->project),
+        .qos = positive_or_zero(entry->qos),
         .memory_mib = memory_mib(entry),
         .lacks_limit = entry->lacks_limit || entry->request_s <= 0,
         .delay_s = (uint32_t)entry->delay_s,
+        .wait_s = has_wait ? (uint32_t)entry->wait_s : 0,
+        .has_wait = has_wait,
+        .is_running = entry->is_running,
+        .cpus = positive_or_zero(entry->cpus),
+        .host_memory_bytes = entry->host_memory_bytes > 0 ? (uint64_t)entry->host_memory_bytes : 0,
+        .id_hash = entry->id_hash,
+        .line = line->number,
     };
 }
 
@@ -153,7 +161,9 @@ static int by_submission(const void *a, const void *b)
 {
     const struct trace_job *one = a, *other = b;
 
-    return (one->submit_s > other->submit_s) - (one->submit_s < other->submit_s);
+    if (one->submit_s != other->submit_s)
+        return one->submit_s < other->submit_s ? -1 : 1;
+    return (one->line > other->line) - (one->line < other->line);
 }
 
 /* The rules that need all of the log. */
@@ -168,20 +178,20 @@ static int finish(struct trace *trace, const char *name, struct diag *diag)
         struct trace_job job = trace->jobs[i];
         if (!trace->has_requests)
             job.request_s = job.run_s;
-        if (job.request_s <= 0)
-            continue;
-        if (job.run_s > job.request_s)
-            job.run_s = job.request_s;
-        total_s += job.run_s;
-        trace->jobs[kept++] = job;
+        if (job.request_s > 0)
+            trace->jobs[kept++] = job;
     }
     trace->count = kept;
+    trace->jobs = memory_resize(trace->jobs, kept + 1, sizeof(*trace->jobs));
+    sort_stable(trace->jobs, kept, sizeof(*trace->jobs), by_submission);
+    trace_changes_merge_repeats(trace);
+    trace_changes_shorten(trace);
+    for (size_t i = 0; i < trace->count; i++)
+        total_s += trace->jobs[i].run_s;
     if (total_s > TRACE_LENGTH_MAX_S)
         return diag_fail(diag, -ERANGE,
                          "%s: the total run time of %lld s exceeds the limit of %lld s", name,
                          (long long)total_s, (long long)TRACE_LENGTH_MAX_S);
-    trace->jobs = memory_resize(trace->jobs, kept + 1, sizeof(*trace->jobs));
-    sort_stable(trace->jobs, kept, sizeof(*trace->jobs), by_submission);
     return 0;
 }
 
@@ -192,6 +202,8 @@ static void shift_to_zero(struct trace *trace)
 
     for (size_t i = 0; i < trace->count; i++)
         trace->jobs[i].submit_s -= first_s;
+    for (size_t i = 0; i < trace->change_count; i++)
+        trace->changes[i].submit_s -= first_s;
     trace->origin_s = first_s;
 }
 
@@ -207,7 +219,7 @@ static int refuse_format(const char *name, const char *missing, struct diag *dia
 
 /* Lines are read as SWF unless a table's header comes first. A title may precede the header. */
 static int read_lines(struct lines *lines, const char *name, struct trace *trace,
-                      bool *ret_is_table, struct diag *diag)
+                      struct trace_splits *splits, struct diag *diag)
 {
     const struct trace_omission *bad = &trace->omissions[TRACE_MALFORMED];
     const char *missing = NULL;
@@ -217,13 +229,13 @@ static int read_lines(struct lines *lines, const char *name, struct trace *trace
 
     while ((r = lines_next(lines, &line, diag)) > 0 && !trace_is_too_long(trace)) {
         const char *text = line.text + strspn(line.text, " \t");
-        bool is_early = !trace->count && bad->count < TITLE_LINES_MAX;
+        bool is_early = !trace->count && !splits->count && bad->count < TITLE_LINES_MAX;
         bool is_comment = *text == ';' && !strchr(text + 1, ';');
         struct trace_table *table =
             is_early && !is_comment ? trace_table_new(&line, &trace->options, &missing) : NULL;
         if (table) {
             trace->omissions[TRACE_MALFORMED] = (struct trace_omission){ .count = 0 };
-            *ret_is_table = true;
+            trace->is_table = true;
             r = trace_table_read(table, trace, lines, name, diag);
             trace_table_free(table);
             return r;
@@ -232,9 +244,11 @@ static int read_lines(struct lines *lines, const char *name, struct trace *trace
             is_swf || is_comment || (*text && strchr("-0123456789", *text) && !strpbrk(text, "|:"));
         if (!is_swf && bad->count >= TITLE_LINES_MAX)
             break;
-        trace_read_swf(trace, &line);
+        trace_read_swf(trace, splits, &line);
+        if (trace->options.jobs_max && splits->count > trace->options.jobs_max)
+            return -E2BIG;
     }
-    return r >= 0 && !trace->count && bad->count && (missing || !is_swf)
+    return r >= 0 && !trace->count && !splits->count && bad->count && (missing || !is_swf)
                ? refuse_format(name, missing, diag)
                : r;
 }
@@ -243,19 +257,20 @@ int trace_read_with(int fd, const char *name, const struct trace_options *option
                     struct diag *diag)
 {
     owned(lines_close) struct lines *lines = NULL;
-    bool is_table = false;
+    struct trace_splits splits = { .unfinished = MAP_EMPTY };
     int r = lines_open(fd, name, &lines, diag);
 
     *ret = (struct trace){ .options = *options };
     if (r == 0)
-        r = read_lines(lines, name, ret, &is_table, diag);
-    if (r >= 0 && trace_is_too_long(ret))
+        r = read_lines(lines, name, ret, &splits, diag);
+    trace_finish_swf(ret, &splits);
+    if (r == -E2BIG || (r >= 0 && trace_is_too_long(ret)))
         r = diag_fail(diag, -E2BIG, "%s has more than %zu jobs", name, options->jobs_max);
-    if (r == 0 && options->per_gpu && !is_table)
+    if (r == 0 && options->per_gpu && !ret->is_table)
         r = diag_fail(diag, -EBADMSG, "%s: --per-gpu needs a table with the column AllocTRES", name);
     if (r == 0)
         r = finish(ret, name, diag);
-    if (r == 0 && is_table)
+    if (r == 0 && ret->is_table)
         shift_to_zero(ret);
     if (r < 0)
         trace_done(ret);
@@ -280,9 +295,10 @@ static int check_usable(const struct trace *trace, const char *path, struct diag
         if (!trace->omissions[cause].count)
             continue;
         owned(free) char *why = trace_cause_text(trace, cause);
+        bool may_lack_separators = cause == TRACE_MALFORMED && !trace->is_table;
         return diag_fail(diag, -EBADMSG, "the trace contains no usable jobs: line %llu %s%s",
                          (unsigned long long)trace->omissions[cause].line, why,
-                         cause == TRACE_MALFORMED ? "; if it is from sacct, add -P there" : "");
+                         may_lack_separators ? "; if it is from sacct, add -P there" : "");
     }
     if (trace->count)
         return 0;
@@ -319,6 +335,8 @@ void trace_done(struct trace *trace)
     for (size_t i = 0; i < trace->label_count; i++)
         free(trace->labels[i]);
     free(trace->labels);
+    free(trace->changes);
+    free(trace->zone);
     free(trace->jobs);
     *trace = (struct trace){ .jobs = NULL };
 }

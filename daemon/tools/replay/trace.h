@@ -9,8 +9,9 @@
  *   - a job that needs no system, ran for no time, asked for no time or came before 0 is left
  *     out; a log without any request takes the run as every request
  *   - who ran longer than asked is cut at the request
+ *   - a row that repeats another counts once, and the parts of a preempted SWF job are one job
  *   - order: submission, then the log's
- * What is left out is counted by cause, with the first line of each.
+ * What is left out is counted by cause, with the first line of each; trace_changes.h counts the rest.
  *
  * Units      whole seconds (`_s`), as in the log; of a table since its first job
  * Errors     0, or a negative errno with the reason in `diag`
@@ -36,6 +37,23 @@ struct trace_job {
     uint32_t qos;        /* an index in `labels` from 1; 0: unknown */
     bool lacks_limit;    /* the log has none, so request_s is the run time */
     uint32_t delay_s;    /* from its submission to Eligible; only with `uses_states` */
+    uint32_t wait_s;     /* from its submission to its recorded start, if `has_wait` */
+    bool has_wait;
+    bool is_running;            /* when the trace was exported */
+    uint32_t cpus;              /* of the whole job; 0: unknown */
+    uint64_t host_memory_bytes; /* likewise */
+    uint64_t id_hash;           /* of the ID as it is written; 0: the row has none */
+    uint64_t line;
+};
+
+enum trace_change_kind { TRACE_REPEATED, TRACE_CONTINUED, TRACE_SHORTENED, TRACE_CHANGE_KINDS };
+
+/* Rows of one job that the reader has merged or shortened. */
+struct trace_change {
+    enum trace_change_kind kind;
+    uint64_t rows, line; /* the first */
+    int64_t submit_s;    /* of the job */
+    double system_s;     /* that was merged or removed */
 };
 
 enum trace_cause {
@@ -54,7 +72,7 @@ struct trace_omission {
     uint64_t count;
     uint64_t line;    /* the first */
     char text[64];    /* its beginning */
-    char reason[112]; /* what is invalid in it; may be empty */
+    char reason[160]; /* what is invalid in it; may be empty */
 };
 
 /* What the trace counts as one system. */
@@ -75,10 +93,14 @@ struct trace {
     bool has_requests; /* some job of the log asked for a time */
     uint32_t machine;  /* systems of the machine that the log is of; 0: not said */
     int64_t origin_s;  /* the Unix time at which submit_s is 0; 0: not said */
+    char *zone;        /* the time zone of its site; NULL: its clock is UTC */
+    bool is_table;
     enum trace_unit unit;
     bool ignores_gpus; /* the unit is a node, but AllocTRES gives some job's GPUs */
     bool has_steps;    /* rows were ignored as Slurm job steps */
     struct trace_omission omissions[TRACE_CAUSES];
+    struct trace_change *changes;
+    size_t change_count, change_capacity;
     char **queues; /* names, where the log has names; of number 1 and on */
     size_t queue_count, queue_capacity;
     char **users; /* likewise */

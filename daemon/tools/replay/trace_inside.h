@@ -2,6 +2,7 @@
 #ifndef WAFERD_REPLAY_TRACE_INSIDE_H
 #define WAFERD_REPLAY_TRACE_INSIDE_H
 
+#include "base/map.h"
 #include "replay/lines.h"
 #include "replay/trace.h"
 
@@ -12,7 +13,9 @@
 struct trace_entry {
     int64_t id, submit_s, run_s, request_s, systems, width, user, queue, memory_kib, project, qos;
     int64_t delay_s;
-    bool lacks_limit;
+    int64_t wait_s, cpus, host_memory_bytes;
+    uint64_t id_hash;
+    bool lacks_limit, is_running;
 };
 
 /* Whether the trace has more jobs than its options allow, so that reading can stop. */
@@ -23,7 +26,23 @@ void omission_add(struct trace_omission *omission, const struct line *line);
 void trace_omit(struct trace *trace, const struct line *line, enum trace_cause cause);
 uint32_t trace_queue(struct trace *trace, const char *name); /* its number */
 
-void trace_read_swf(struct trace *trace, const struct line *line);
+void trace_changes_add(struct trace *trace, struct trace_change change);
+/* The jobs must be in the order of submission. */
+void trace_changes_merge_repeats(struct trace *trace);
+/* End each job at its time limit. */
+void trace_changes_shorten(struct trace *trace);
+
+/* The jobs of an SWF trace that have a line for each partial execution. */
+struct trace_splits {
+    struct trace_split **items;
+    size_t count, capacity;
+    struct map unfinished; /* job number -> the split job whose last part is still to come */
+};
+
+void trace_read_swf(struct trace *trace, struct trace_splits *splits, const struct line *line);
+/* After the last line: add the split jobs that have no summary line, and free `splits`. */
+void trace_finish_swf(struct trace *trace, struct trace_splits *splits);
+
 /* Skip an invalid line, and record the reason if it is the first. */
 void trace_malformed(struct trace *trace, const struct line *line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

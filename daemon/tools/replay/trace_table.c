@@ -1,6 +1,8 @@
 /* A trace with named columns: CSV, or the output of sacct --parsable or --parsable2. */
 #include <csv.h>
 #include <errno.h>
+#include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,10 +33,21 @@ enum column {
     QUEUE,
     PROJECT,
     QOS,
-    ELIGIBLE, /* this and the next are read only with `uses_states` */
+    ELIGIBLE, /* read only with `uses_states` */
     STATE,
+    /* A row may end before these, and an invalid value is an unknown one. */
+    ALLOCATED_TRES,
+    REQUESTED_TRES,
+    ALLOCATED_CPUS,
+    REQUESTED_CPUS,
+    REQUESTED_MEMORY,
+    NODES,
     COLUMNS
 };
+
+#define NODE_COLUMNS "nnodes alloc_nodes nodes num_nodes"
+#define GPU_COLUMNS  "num_gpus gpus gpu_num"
+#define TRES_COLUMN  "alloc_tres"
 
 /* The names of each column. If a header has several, the first group wins. */
 static const char *const names[COLUMNS][2] = {
@@ -53,11 +66,17 @@ static const char *const names[COLUMNS][2] = {
     [QOS] = { "qos", "" },
     [ELIGIBLE] = { "eligible eligible_time", "" },
     [STATE] = { "state", "" },
+    [ALLOCATED_TRES] = { TRES_COLUMN, "" },
+    [REQUESTED_TRES] = { "req_tres", "" },
+    [ALLOCATED_CPUS] = { "alloc_cpus ncpus", "cpus num_cpus cpu_num" },
+    [REQUESTED_CPUS] = { "req_cpus", "" },
+    [REQUESTED_MEMORY] = { "req_mem", "" },
+    [NODES] = { NODE_COLUMNS, "" },
 };
 
-#define NODE_COLUMNS "nnodes alloc_nodes nodes num_nodes"
-#define GPU_COLUMNS  "num_gpus gpus gpu_num"
-#define TRES_COLUMN  "alloc_tres"
+#define SEPARATOR_HINT                                                                             \
+    "; sacct does not escape a | in a value, so export fewer columns, or give it a tab as "        \
+    "--delimiter"
 
 #define NO_TIME     "None Unknown"
 #define OPEN_STATES "PENDING RUNNING SUSPENDED CONFIGURING PD R S CF"
@@ -73,7 +92,6 @@ struct trace_table {
     bool is_sacct;       /* unquoted, so a separator in a job name shifts the fields */
     unsigned row_lines;  /* a quoted field may span lines */
     int places[COLUMNS]; /* -1: absent */
-    int tres_place;      /* of AllocTRES, or -1 */
     char *titles[COLUMNS];
     struct map users, labels; /* hash of the name -> its number */
 };
@@ -138,6 +156,12 @@ static int find_column(const struct trace_table *table, const char *const groups
     return -1;
 }
 
+/* Whether the column counts towards a header, and each row must then have it. */
+static bool is_essential(enum column column, const struct trace_options *options)
+{
+    return column < ELIGIBLE || (column <= STATE && options->uses_states);
+}
+
 static int is_blank(unsigned char c)
 {
     return c == ' ';
@@ -157,11 +181,11 @@ static struct trace_table *read_header(const struct line *line, char separator,
     for (enum column i = 0; i < COLUMNS; i++) {
         table->places[i] =
             find_column(table, i == SYSTEMS && options->per_gpu ? per_gpu_names : names[i]);
-        if (i >= ELIGIBLE && !options->uses_states)
+        if (i == ELIGIBLE && !options->uses_states)
             table->places[i] = -1;
         if (table->places[i] >= 0) {
             table->titles[i] = text_copy(table->fields[table->places[i]]);
-            found++;
+            found += is_essential(i, options);
         }
     }
     if (found < 2) {
@@ -172,7 +196,6 @@ static struct trace_table *read_header(const struct line *line, char separator,
     table->is_sacct = separator == '|' && table->titles[ID] && !strchr(line->text, '"');
     if (table->is_sacct)
         csv_set_quote(&table->parser, 0);
-    table->tres_place = find_column(table, (const char *const[]){ TRES_COLUMN, "" });
     table->header_count = table->count;
     clear_row(table);
     return table;
@@ -263,6 +286,35 @@ static int64_t parse_tres_gpus(const char *text)
     return sum;
 }
 
+/* Memory as Slurm prints it, such as 62.50G. Its unit is MiB unless a letter follows. */
+static int64_t parse_memory(const char *text)
+{
+    static const char units[] = "KMGTP";
+    size_t length = strcspn(text, units);
+    owned(free) char *digits = text_copy_length(text, length);
+    int64_t micro;
+
+    if ((text[length] && text[length + 1]) || decimal_parse(digits, &micro, NULL) < 0 || micro < 0)
+        return -1;
+    int power = (int)(strchr(units, text[length] ?: 'M') - units) + 1;
+    double bytes = ceil(ldexp((double)micro / 1e6, 10 * power));
+    return bytes < 0x1p63 ? (int64_t)bytes : -1;
+}
+
+/* The value after `key` in a list such as "cpu=8,mem=64G". */
+static int64_t parse_tres(const char *text, const char *key, int64_t (*parse)(const char *))
+{
+    for (const char *item = text; *item; item += *item == ',') {
+        size_t length = strcspn(item, ",");
+        if (strncmp(item, key, strlen(key)) == 0) {
+            owned(free) char *value = text_copy_length(item + strlen(key), length - strlen(key));
+            return parse(value);
+        }
+        item += length;
+    }
+    return -1;
+}
+
 static int64_t parse_seconds(const char *text)
 {
     int64_t seconds = parse_number(text), us;
@@ -294,15 +346,17 @@ static int64_t parse_time(const char *text)
 
 static const char *field(const struct trace_table *table, enum column column)
 {
-    return table->places[column] < 0 ? "" : table->fields[table->places[column]];
+    int place = table->places[column];
+
+    return place < 0 || (size_t)place >= table->count ? "" : table->fields[place];
 }
 
 static int64_t read_systems(const struct trace_table *table)
 {
     const char *text = field(table, SYSTEMS);
 
-    return table->places[SYSTEMS] == table->tres_place ? parse_tres_gpus(text)
-                                                       : parse_systems(text);
+    return table->places[SYSTEMS] == table->places[ALLOCATED_TRES] ? parse_tres_gpus(text)
+                                                                   : parse_systems(text);
 }
 
 static enum trace_unit unit_of(const struct trace_table *table)
@@ -312,11 +366,53 @@ static enum trace_unit unit_of(const struct trace_table *table)
     return keyword_in(table->titles[SYSTEMS], NODE_COLUMNS) ? TRACE_UNIT_NODE : TRACE_UNIT_UNKNOWN;
 }
 
-static bool has_tres_gpus(const struct trace_table *table)
+/* Slurm limits and bills what it allocates, which may exceed the request. */
+static int64_t read_cpus(const struct trace_table *table)
 {
-    bool has_field = table->tres_place >= 0 && (size_t)table->tres_place < table->count;
+    int64_t cpus = parse_tres(field(table, ALLOCATED_TRES), "cpu=", parse_systems);
 
-    return has_field && parse_tres_gpus(table->fields[table->tres_place]) > 0;
+    if (cpus <= 0)
+        cpus = parse_systems(field(table, ALLOCATED_CPUS));
+    if (cpus <= 0)
+        cpus = parse_tres(field(table, REQUESTED_TRES), "cpu=", parse_systems);
+    return cpus > 0 ? cpus : parse_systems(field(table, REQUESTED_CPUS));
+}
+
+static int64_t read_nodes(const struct trace_table *table)
+{
+    int64_t nodes = parse_systems(field(table, NODES));
+
+    return nodes > 0 ? nodes : parse_tres(field(table, ALLOCATED_TRES), "node=", parse_systems);
+}
+
+/* ReqMem is the job's total, unless it ends in c (per CPU) or n (per node), as in older releases.
+ */
+static int64_t read_requested_memory(const struct trace_table *table, int64_t cpus)
+{
+    const char *text = field(table, REQUESTED_MEMORY);
+    size_t length = strcspn(text, "cn");
+    owned(free) char *size = text_copy_length(text, length);
+    int64_t count = !text[length] ? 1 : text[length] == 'c' ? cpus : read_nodes(table);
+    int64_t each = parse_memory(size), bytes;
+
+    return count <= 0 || each <= 0 || ckd_mul(&bytes, each, count) ? -1 : bytes;
+}
+
+static int64_t read_memory(const struct trace_table *table, int64_t cpus)
+{
+    int64_t bytes = parse_tres(field(table, ALLOCATED_TRES), "mem=", parse_memory);
+
+    if (bytes <= 0)
+        bytes = parse_tres(field(table, REQUESTED_TRES), "mem=", parse_memory);
+    return bytes > 0 ? bytes : read_requested_memory(table, cpus);
+}
+
+/* Negative if the row has no valid start. */
+static int64_t read_wait(const struct trace_table *table, int64_t submit_s)
+{
+    int64_t start_s = table->titles[START] ? parse_time(field(table, START)) : -1;
+
+    return start_s < 0 ? -1 : start_s - submit_s;
 }
 
 /* The place of `name` in `list`, from 1. A new name is appended. An empty one gives 0. */
@@ -383,10 +479,15 @@ static bool is_comment(const char *first_field)
            !keyword_in(first_field, "#N/A #REF! #VALUE! #NAME? #DIV/0! #NUM! #NULL!");
 }
 
+static bool is_open(const struct trace_table *table)
+{
+    return keyword_in(field(table, STATE), OPEN_STATES) || keyword_in(field(table, END), "Unknown");
+}
+
 /* Why `uses_states` leaves the row out, or TRACE_CAUSES. */
 static enum trace_cause state_omission(const struct trace_table *table)
 {
-    if (keyword_in(field(table, STATE), OPEN_STATES) || keyword_in(field(table, END), "Unknown"))
+    if (is_open(table))
         return TRACE_NOT_ENDED;
     return keyword_in(field(table, ELIGIBLE), NO_TIME) ? TRACE_NOT_ELIGIBLE : TRACE_CAUSES;
 }
@@ -400,11 +501,12 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
     if (!filled || is_comment(table->fields[0]))
         return;
     bool is_misaligned = table->is_sacct && table->count != table->header_count;
-    for (int i = 0; i < COLUMNS; i++)
-        is_misaligned |= table->places[i] >= (int)table->count;
+    for (enum column i = 0; i < COLUMNS; i++)
+        is_misaligned |= is_essential(i, &trace->options) && table->places[i] >= (int)table->count;
     if (is_misaligned || filled > table->header_count) {
-        trace_malformed(trace, line, "%zu fields, but the header has %zu", table->count,
-                        table->header_count);
+        bool has_surplus = table->is_sacct && table->count > table->header_count;
+        trace_malformed(trace, line, "%zu fields, but the header has %zu%s", table->count,
+                        table->header_count, has_surplus ? SEPARATOR_HINT : "");
         return;
     }
     const char *id = field(table, ID);
@@ -431,7 +533,13 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
         return;
     }
     if (trace->unit == TRACE_UNIT_NODE && !trace->ignores_gpus)
-        trace->ignores_gpus = has_tres_gpus(table);
+        trace->ignores_gpus = parse_tres_gpus(field(table, ALLOCATED_TRES)) > 0;
+    /* A spreadsheet's error value identifies no job. */
+    entry.id_hash = *id && *id != '#' ? hash64(id, strlen(id)) : 0;
+    entry.is_running = is_open(table);
+    entry.wait_s = read_wait(table, entry.submit_s);
+    entry.cpus = read_cpus(table);
+    entry.host_memory_bytes = read_memory(table, entry.cpus);
     if (entry.id < 0)
         entry.id = (int64_t)line->number;
     entry.user = number_of(&table->users, &trace->users, &trace->user_count, &trace->user_capacity,

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/timestamp.h"
+#include "io/zone_file.h"
 
 #define DAY_S 86400
 
@@ -24,20 +25,21 @@
 struct bound {
     enum { BOUND_NONE, BOUND_DATE, BOUND_OFFSET } kind;
     int64_t time_s; /* a Unix time, or the time since the first job */
+    bool is_local;  /* the date has no offset, and time_s has not been corrected for that */
 };
 
-/* A date without an offset is read as UTC, like the times of a trace. */
 static int parse_bound(const char *flag, const char *text, struct bound *ret, struct diag *diag)
 {
     static const char *const endings[] = { "", "Z", "T00:00Z", "-01T00:00Z" };
     int64_t us = 0;
 
-    *ret = (struct bound){ BOUND_NONE, 0 };
+    *ret = (struct bound){ .kind = BOUND_NONE };
     if (!text)
         return 0;
     for (size_t i = 0; !ret->kind && i < ELEMENTS(endings); i++) {
         owned(free) char *whole = text_format("%s%s", text, endings[i]);
         ret->kind = timestamp_parse(whole, &us, NULL) == 0 ? BOUND_DATE : BOUND_NONE;
+        ret->is_local = ret->kind && *endings[i];
     }
     /* Slurm's durations, such as 2026-13 or 2026, would be mistyped dates here. */
     bool has_unit = text[strspn(text, "0123456789.:-/")] != '\0';
@@ -49,6 +51,23 @@ static int parse_bound(const char *flag, const char *text, struct bound *ret, st
                          "first job like 30d",
                          flag, text);
     ret->time_s = us / SECOND_US;
+    return 0;
+}
+
+/* A date without an offset is on the clock of the trace. A table's times are read as UTC too. */
+static int apply_zone(const struct trace *trace, struct bound *bound, struct diag *diag)
+{
+    owned(zone_free) struct zone *zone = NULL;
+
+    if (!bound->is_local || !trace->zone || !trace->origin_s)
+        return 0;
+    int r = zone_file_read(trace->zone, &zone, diag);
+    if (r < 0)
+        return diag_prefix(diag, r,
+                           "--since and --until need an offset, as in 2026-03-01T00:00+01:00, "
+                           "because the trace's TimeZoneString is unusable");
+    bound->time_s = zone_utc_s(zone, bound->time_s);
+    bound->is_local = false;
     return 0;
 }
 
@@ -216,6 +235,8 @@ static int load(struct trace_input *input, struct diag *diag)
     if (exit)
         return exit;
     if (class_names_check(&input->priorities, &input->trace, diag) < 0 ||
+        apply_zone(&input->trace, &since, diag) < 0 ||
+        apply_zone(&input->trace, &until, diag) < 0 ||
         select_jobs(&input->trace, &since, &until, diag) < 0)
         return EX_USAGE;
     return 0;

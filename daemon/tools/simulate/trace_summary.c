@@ -3,11 +3,13 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "model/message.h"
 #include "plan/estimate.h"
 #include "plan/figure.h"
 #include "plan/total.h"
+#include "replay/trace_changes.h"
 
 /* ---- the means of the seeds ---- */
 
@@ -173,6 +175,19 @@ char *trace_summary_describe_pool(const struct alternative *alternative, size_t 
                        figure_seconds(phases.restart_s).text);
 }
 
+/* As in the simulation, a wait counts from Eligible. NULL if the trace has no starts. */
+static Wafer__Decimal *recorded_wait_new(const struct trace *trace)
+{
+    double sum_s = 0, count = 0;
+
+    for (size_t i = 0; i < trace->count; i++) {
+        const struct trace_job *job = &trace->jobs[i];
+        sum_s += (double)max_i64((int64_t)job->wait_s - job->delay_s, 0);
+        count += job->has_wait;
+    }
+    return count > 0 ? estimate_decimal(sum_s / count) : NULL;
+}
+
 static Wafer__Simulation__Trace *trace_new(const struct trace_input *input)
 {
     static const char *const units[] = { [TRACE_UNIT_NODE] = "node", [TRACE_UNIT_GPU] = "gpu" };
@@ -199,6 +214,12 @@ static Wafer__Simulation__Trace *trace_new(const struct trace_input *input)
         omission->line = trace->omissions[cause].line;
         MESSAGE_APPEND(message, omissions, omission);
     }
+    for (enum trace_change_kind kind = 0; kind < TRACE_CHANGE_KINDS; kind++) {
+        Wafer__TraceChange *change = trace_changes_count(trace, kind);
+        if (change)
+            MESSAGE_APPEND(message, changes, change);
+    }
+    message->recorded_wait_s = recorded_wait_new(trace);
     return message;
 }
 
