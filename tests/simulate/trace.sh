@@ -76,6 +76,12 @@ scheduling budget 'quotas: [{project: a, budget: {hard: 15 EUR, window: 2d}}]'
 on_gpus teams.txt --policies budget && figures 'project("a").mean_requeued_s > 86400 and project("b").mean_wait_s < 3600'
 ok 'a budget delays the jobs of its project'
 
+# The hours are spent when the second job comes at 10:00, and they renew at midnight.
+jobs_in renewed.txt 'anna a gpu normal 0 01:10:00 02:00:00 4' 'anna b gpu normal 120 00:10:00 00:10:00 4'
+scheduling renewed 'quotas: [{every: user, system_hours: {max: 4, since: 2026-10-06}}]'
+on_gpus renewed.txt --policies renewed && figures 'project("b").mean_wait_s / 3600 | about(14)'
+ok "an allocation renews on the trace's calendar"
+
 # Both projects have used an hour when their second jobs compete.
 jobs_in shares.txt 'anna a gpu normal 0 01:00:00 01:00:00 4' 'ben b gpu normal 0 01:00:00 01:00:00 4' \
     'anna a gpu normal 1 01:00:00 01:00:00 8' 'ben b gpu normal 2 01:00:00 01:00:00 8'

@@ -48,15 +48,15 @@ static int resolve_time(struct study *study, const char *file, const char *key,
     char start[TIMESTAMP_TEXT_SIZE];
 
     if (!time || time_is_relative(time)) {
-        time_resolve(time, VIRTUAL_START_US);
+        time_resolve(time, study->start_us);
         return 0;
     }
     if (time->zone)
         return simulate_fail(errors, EX_DATAERR,
                              "%s: %s: a simulation has no time zones; use a form like now+3days",
                              file, key);
-    timestamp_format(VIRTUAL_START_US, start);
-    study_warn(study, text_format("%s: %s is a date, and every simulation starts at %s; use a form "
+    timestamp_format(study->start_us, start);
+    study_warn(study, text_format("%s: %s is a date, and the simulation starts at %s; use a form "
                                   "like now+3days",
                                   file, key, start));
     return 0;
@@ -404,7 +404,10 @@ static int read_trace(struct study *study, struct buffer *errors)
     if (exit)
         return exit;
     exit = trace_input_read(study->request->trace, &study->trace, &diag);
-    return exit ? simulate_fail(errors, exit, "%s", diag.text) : 0;
+    if (exit)
+        return simulate_fail(errors, exit, "%s", diag.text);
+    study->start_us = trace_input_start_us(study->trace) ?: study->start_us;
+    return 0;
 }
 
 int study_read(struct study *study, const Wafer__SimulationRequest *request, struct buffer *errors)
@@ -413,6 +416,7 @@ int study_read(struct study *study, const Wafer__SimulationRequest *request, str
     int exit = 0;
 
     *study = (struct study){ .request = request,
+                             .start_us = VIRTUAL_START_US,
                              .first_seed = 1,
                              .seed_count = request->trace ? 1 : SEEDS_DEFAULT };
     for (size_t i = 0; i < request->n_jobs; i++)

@@ -8,6 +8,7 @@ struct study {
     const Wafer__SimulationRequest *request;
     struct alternative *alternatives;
     size_t alternative_count;
+    int64_t start_us; /* of the clock */
     uint64_t first_seed, seed_count;
     uint64_t job_count;           /* of the job files; each task of an array counts */
     struct trace_input *trace;    /* or NULL */

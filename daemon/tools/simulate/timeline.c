@@ -6,11 +6,10 @@
 #include "base/hostlist.h"
 #include "base/minmax.h"
 #include "model/message.h"
-#include "virtual/site.h"
 
-static int64_t since_start_s(int64_t time_us)
+static int64_t since_start_s(const struct timeline *timeline, int64_t time_us)
 {
-    return max_i64(time_us - VIRTUAL_START_US, 0) / SECOND_US;
+    return max_i64(time_us - timeline->start_us, 0) / SECOND_US;
 }
 
 static void end_outage(struct timeline *timeline, uint32_t number, int64_t end_s)
@@ -42,9 +41,9 @@ void timeline_on_system(struct timeline *timeline, const struct alternative *alt
         system->row = timeline->rows[system->pool]++;
     }
     if (state->state == WAFER__SYSTEM__STATE__UP && !state->drained && !state->quarantined)
-        end_outage(timeline, state->number, since_start_s(record->time_us));
+        end_outage(timeline, state->number, since_start_s(timeline, record->time_us));
     else if (system->down_since_s < 0)
-        system->down_since_s = since_start_s(record->time_us);
+        system->down_since_s = since_start_s(timeline, record->time_us);
 }
 
 static int by_number(const void *a, const void *b)
@@ -73,7 +72,7 @@ static void begin_attempt(struct timeline *timeline, const struct alternative *a
     view->pool = text_copy(alternative->pools[timeline->systems[systems[0]].pool].name);
     view->systems = buffer_text(&list);
     view->system_count = (uint32_t)job->n_systems;
-    view->start_s = since_start_s(job->granted_us);
+    view->start_s = since_start_s(timeline, job->granted_us);
     view->first_step = view->last_step = job->resume_step;
     bool is_home = strcmp(view->pool, alternative_queue(alternative, spec)) == 0;
     ARRAY_RESERVE(timeline->attempts, timeline->attempt_count, timeline->attempt_capacity);
@@ -107,7 +106,7 @@ void timeline_on_job(struct timeline *timeline, const struct alternative *altern
     }
     if (!ended)
         return;
-    view->end_s = since_start_s(ended->ended_us);
+    view->end_s = since_start_s(timeline, ended->ended_us);
     view->last_step = ended->last_step;
     SET(view, cause, ended->cause);
 }
@@ -118,7 +117,8 @@ void timeline_add_wait(struct timeline *timeline, int64_t since_us, int64_t unti
         return;
     ARRAY_RESERVE(timeline->waits, timeline->wait_count, timeline->wait_capacity);
     timeline->waits[timeline->wait_count++] =
-        (struct timeline_wait){ since_start_s(since_us), since_start_s(until_us) };
+        (struct timeline_wait){ since_start_s(timeline, since_us),
+                                since_start_s(timeline, until_us) };
 }
 
 static int by_start(const void *a, const void *b)
@@ -147,7 +147,7 @@ static void merge_waits(struct timeline *timeline)
 void timeline_close(struct timeline *timeline, int64_t now_us)
 {
     merge_waits(timeline);
-    timeline->end_s = since_start_s(now_us);
+    timeline->end_s = since_start_s(timeline, now_us);
     for (uint32_t i = 0; i < timeline->system_count; i++)
         end_outage(timeline, i, timeline->end_s);
     for (size_t i = 0; i < timeline->attempt_count; i++)

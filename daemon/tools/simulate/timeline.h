@@ -40,6 +40,7 @@ struct timeline {                    /* zeroed: empty */
     struct timeline_wait *waits; /* after timeline_close(), in order and without overlaps */
     size_t wait_count, wait_capacity;
     uint64_t seed;
+    int64_t start_us; /* set it before the first record */
     int64_t end_s;
 };
 

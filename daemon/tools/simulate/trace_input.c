@@ -18,6 +18,10 @@
 /* The owner of the jobs without a user. Users who have no account here get the following IDs. */
 #define UNNAMED_UID UINT32_C(2000000000)
 
+/* From 1980 to 2100. A table may instead count its seconds from any origin. */
+#define DATE_MIN_S INT64_C(315532800)
+#define DATE_MAX_S INT64_C(4102444800)
+
 #define SELECT_HINT "select a part with --since and --until"
 
 /* ---- --since and --until ---- */
@@ -202,6 +206,14 @@ uint32_t trace_input_priority(const struct trace_input *input, const Wafer__Sche
 }
 
 /* ---- the whole ---- */
+
+int64_t trace_input_start_us(const struct trace_input *input)
+{
+    int64_t first_s = input->trace.origin_s + input->trace.jobs[0].submit_s;
+    bool is_date = input->trace.origin_s && first_s >= DATE_MIN_S && first_s < DATE_MAX_S;
+
+    return is_date ? first_s * SECOND_US : 0;
+}
 
 int64_t trace_input_arrival_s(const struct trace_input *input, size_t i)
 {

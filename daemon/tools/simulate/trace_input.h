@@ -39,6 +39,8 @@ struct trace_input *trace_input_free(struct trace_input *input); /* always NULL 
 void trace_input_choose_pools(struct trace_input *input, const struct strings *named,
                               const char *otherwise);
 
+/* The date of the first arrival, or 0 if the trace has no dates. */
+int64_t trace_input_start_us(const struct trace_input *input);
 /* The time from the first arrival to that of job `i`, and to the last. */
 int64_t trace_input_arrival_s(const struct trace_input *input, size_t i);
 int64_t trace_input_span_s(const struct trace_input *input);

@@ -56,7 +56,7 @@ static size_t index_of(const struct trace_run *run, const struct recorded_job *j
 
 static int64_t arrival_us(const struct trace_run *run, size_t i)
 {
-    return VIRTUAL_START_US + trace_input_arrival_s(run->input, i) * SECOND_US;
+    return run->study->start_us + trace_input_arrival_s(run->input, i) * SECOND_US;
 }
 
 static int64_t eligible_us(const struct trace_run *run, size_t i)
@@ -120,7 +120,7 @@ static void add_attempt(struct trace_run *run, struct recorded_job *job, int64_t
     job->left_us = ended_us;
     job->held_us += ended_us - granted_us;
     job->cost_micro += cost_micro;
-    run->result->end_s = fmax(run->result->end_s, (double)(ended_us - VIRTUAL_START_US) / 1e6);
+    run->result->end_s = fmax(run->result->end_s, (double)(ended_us - run->study->start_us) / 1e6);
     run->result->busy_hours[pool_of(run, i)] +=
         (double)(ended_us - granted_us) / (double)HOUR_US * run->input->trace.jobs[i].systems;
 }

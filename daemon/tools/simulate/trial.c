@@ -101,7 +101,7 @@ static void add_end(struct observer *observer, const struct observed_job *job, i
 {
     struct job_sums *sums = &observer->trial->files[job->file];
 
-    sums->end_s = fmax(sums->end_s, (double)(end_us - VIRTUAL_START_US) / 1e6);
+    sums->end_s = fmax(sums->end_s, (double)(end_us - observer->study->start_us) / 1e6);
 }
 
 static bool awaits_dependency(const Wafer__Job *view)
@@ -237,7 +237,7 @@ static int submit(struct observer *observer, size_t file, struct study *warned, 
     Wafer__JobSpec *spec = MESSAGE_COPY(alternative->specs[file]);
     size_t home = alternative_find_pool(alternative, alternative_queue(alternative, spec));
     uint32_t tasks = spec_task_count(spec);
-    int64_t begin_us = max_i64(spec->begin ? spec->begin->us : 0, VIRTUAL_START_US);
+    int64_t begin_us = max_i64(spec->begin ? spec->begin->us : 0, observer->study->start_us);
 
     observer->trial->files[file] = (struct job_sums){ .jobs = tasks, .unfinished = tasks };
     for (uint32_t i = 0; i < tasks; i++)
@@ -337,6 +337,7 @@ static int begin(struct observer *observer, struct study *warned, struct diag *d
         .pools = alternative->pools,
         .pool_count = alternative->pool_count,
         .seed = observer->seed,
+        .start_us = observer->study->start_us,
         .uid = config.operator_uid,
         .lease_us = config.lease_us,
         .progress_us = observer->study->sends_all_heartbeats ? MINUTE_US : progress_us(alternative),
@@ -381,14 +382,14 @@ static int run_to_end(struct observer *observer, struct diag *diag)
 {
     const struct trace_input *trace = observer->study->trace;
     int64_t last_arrival_us =
-        VIRTUAL_START_US + (trace ? trace_input_span_s(trace) : 0) * SECOND_US;
+        observer->study->start_us + (trace ? trace_input_span_s(trace) : 0) * SECOND_US;
 
     if (trace)
         observer->recorded =
             trace_run_new(observer->study, observer->alternative, observer->core, observer->site);
     for (size_t i = 0; i < observer->study->request->n_injections; i++) {
         const struct injection *next = &observer->study->injections[i];
-        int r = run_until(observer, VIRTUAL_START_US + next->at_us, diag);
+        int r = run_until(observer, observer->study->start_us + next->at_us, diag);
         if (r < 0 || is_done(observer))
             return r;
         struct fault_request fault;
@@ -477,6 +478,8 @@ int trial_run(const struct study *study, const struct alternative *alternative, 
 {
     owned(observer_done) struct observer observer = { study, alternative, trial, timeline,
                                                       .seed = seed };
+    if (timeline)
+        timeline->start_us = study->start_us;
     int r = begin(&observer, NULL, diag) ? -EINVAL : run_to_end(&observer, diag);
 
     if (r < 0)

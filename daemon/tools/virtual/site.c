@@ -490,9 +490,10 @@ static void start_core(struct virtual_site *site)
 struct virtual_site *virtual_site_new(const struct virtual_config *config)
 {
     struct virtual_site *site = NEW(struct virtual_site);
+    int64_t start_us = config->start_us ?: VIRTUAL_START_US;
 
     site->config = *config;
-    site->now_us = site->mono_us = VIRTUAL_START_US - SECOND_US;
+    site->now_us = site->mono_us = start_us - SECOND_US;
     site->heartbeat_us = INT64_MAX;
     site->hosts = memory_new(config->pool_count * sizeof(*site->hosts));
     start_core(site);
@@ -503,7 +504,7 @@ struct virtual_site *virtual_site_new(const struct virtual_config *config)
         *host = (struct virtual_host){ .pool = &config->pools[i], .cut_until_us = INT64_MAX };
         start_agent(site, host);
     }
-    virtual_site_run(site, VIRTUAL_START_US, NULL, NULL); /* the next run reports an error */
+    virtual_site_run(site, start_us, NULL, NULL); /* the next run reports an error */
     return site;
 }
 

@@ -21,6 +21,7 @@ struct virtual_config {             /* the site borrows all of it */
     const struct agent_pool *pools; /* one without systems gets no host */
     size_t pool_count;
     uint64_t seed;
+    int64_t start_us;            /* 0: VIRTUAL_START_US */
     uid_t uid;                   /* of the requests */
     int64_t lease_us;            /* as in the core */
     int64_t progress_us;         /* between the progress messages of a job within one phase */
@@ -32,7 +33,7 @@ struct virtual_config {             /* the site borrows all of it */
 
 struct virtual_site;
 
-/* Returns at VIRTUAL_START_US, when all hosts have registered. */
+/* Returns at `start_us`, when all hosts have registered. */
 struct virtual_site *virtual_site_new(const struct virtual_config *config);
 struct virtual_site *virtual_site_free(struct virtual_site *site); /* always NULL */
 
