@@ -43,7 +43,7 @@ nav:
       - Shared hosts and GPUs: docs/site/shared-hosts.md
       - Several hosts: docs/site/hosts.md
       - Scheduling: docs/site/scheduling.md
-      - Classes of service: docs/site/classes.md
+      - Limits and classes of service: docs/site/classes.md
       - A Slurm pool: docs/site/slurm-pool.md
       - Data governance: docs/site/governance.md
       - Checkpoints in S3: docs/site/storage.md

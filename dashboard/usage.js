@@ -46,6 +46,10 @@ function otherLimits(quota) {
     quota.priority_max && `maximum priority ${quota.priority_max}`,
     quota.priority_default && `default priority ${quota.priority_default}`,
     quota.system_renewal && `hours return to 0 on ${quota.system_renewal}`,
+    quota.qos_default.length > 0 && `default QOS ${quota.qos_default.join(', ')}`,
+    quota.cpus_default !== null && `default CPUs per task ${number(quota.cpus_default)}`,
+    quota.memory_default_bytes !== null && `default memory per node ${bytes(quota.memory_default_bytes)}`,
+    ...quota.limits.map((/** @type {Item} */ limit) => limit.note),
     quota.by_hand && 'overridden by an operator',
   ].filter(Boolean).join('; ');
 }
@@ -60,7 +64,7 @@ function quotaTable({ items, selective }) {
   const has = (/** @type {string} */ key) => rows.some((quota) => quota[key] !== null);
   return table(rows, [
     ['Name', ({ kind, name, only }) => [h('span.muted', {}, `${kind.toLowerCase()} `), name,
-      only && h('span.muted', {}, ` (only ${[...only.pools, ...only.priorities].join(', ')})`)]],
+      only && h('span.muted', {}, ` (only ${[...only.pools, ...only.projects, ...only.qos, ...only.priorities].join(', ')})`)]],
     ['Systems', (quota) => amount(quota.systems_used, quota.systems_max)],
     ['Running', (quota) => amount(quota.running, quota.running_max)],
     ['Pending', (quota) => amount(quota.pending, quota.pending_max)],

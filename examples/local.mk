@@ -53,6 +53,7 @@ example_files = \
   examples/quickstart/labels.yaml \
   examples/quickstart/roles.yaml \
   examples/scheduling/debug.yaml \
+  examples/scheduling/allocation.yaml \
   examples/scheduling/owners.yaml \
   examples/scheduling/scavenger.yaml \
   examples/simulate/jobs.txt \

@@ -37,7 +37,6 @@ static const struct flag_alias flag_aliases[] = {
     { "--chdir -D", FLAG_NAME, "use --set program.workdir=DIR" },
     { "--signal", FLAG_NAME, "use --set program.stop_signal=NAME and --set checkpoint.grace=DUR" },
     { "--comment", FLAG_NAME, "use --set title=TEXT" },
-    { "--qos", FLAG_NAME, "submit a script with an #SBATCH --qos line, or use --priority" },
     { "--nice", FLAG_NAME, "use --priority" },
     { "--parsable", FLAG_NAME, "use -o name" },
     { "--wrap", FLAG_NAME, "use 'wafer submit --wrap'" },

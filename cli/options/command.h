@@ -63,6 +63,7 @@ enum flag_id {
     FLAG_NAME,
     FLAG_QUEUE,
     FLAG_PRIORITY,
+    FLAG_QOS,
     FLAG_SYSTEMS,
     FLAG_LIMIT,
     FLAG_ARRAY,

@@ -26,6 +26,7 @@ const struct flag flags[FLAGS] = {
     [FLAG_QUEUE] = { "queue", 0, "QUEUE", .summary = "queue to submit to", .key = "queue" },
     [FLAG_PRIORITY] = { "priority", 0, "p1..p3",
                         .summary = "job priority; a lower number runs first", .key = "priority" },
+    [FLAG_QOS] = { "qos", 0, "NAME", .summary = "quality of service, if the site has any", .key = "qos" },
     [FLAG_SYSTEMS] = { "systems", 0, "N[..M]",
                        .summary = "number of systems; N..M requests M, with a minimum of N" },
     [FLAG_LIMIT] = { "limit", 0, "DUR", .summary = "time limit", .key = "limit" },

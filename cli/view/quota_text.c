@@ -17,6 +17,10 @@ char *quota_name_text(const Wafer__Quota *quota)
     buffer_append_text(&text, quota->name ? quota->name : "-");
     for (size_t i = 0; only && i < only->n_priorities; i++)
         buffer_format(&text, "%sp%u", i ? "/" : " at ", priority_level(only->priorities[i]->value));
+    for (size_t i = 0; only && i < only->n_qos; i++)
+        buffer_format(&text, "%s%s", i ? "/" : " in QOS ", only->qos[i]);
+    for (size_t i = 0; only && i < only->n_projects; i++)
+        buffer_format(&text, "%s%s", i ? "/" : " in project ", only->projects[i]);
     for (size_t i = 0; only && i < only->n_pools; i++)
         buffer_format(&text, "%s%s", i ? "/" : " in ", only->pools[i]);
     return buffer_text(&text);

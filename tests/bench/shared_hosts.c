@@ -183,11 +183,11 @@ static void set_quotas(struct site *site, bool is_selective)
     static struct quota_rule rules[1000];
 
     for (size_t i = 0; i < ELEMENTS(rules); i++) {
-        rules[i] =
-            (struct quota_rule){ QUOTA_USER, false, 525 + (uid_t)i, NULL, QUOTA_LIMITS_OF(100000) };
+        rules[i] = (struct quota_rule){ .kind = QUOTA_USER, .uid = 525 + (uid_t)i };
+        rule_limit_get(&rules[i], MEASURE_HELD, RESOURCE_SYSTEMS)->most = 100000;
         if (is_selective)
-            rules[i].limits.only =
-                (struct quota_only){ pools, ELEMENTS(pools), 1U << 1 | 1U << 2, NULL };
+            rules[i].only = (struct quota_only){ .pools = { pools, ELEMENTS(pools) },
+                                                 .levels = 1U << 1 | 1U << 2 };
     }
     core_set_quotas(site->core, &(struct quota_rules){ rules, ELEMENTS(rules), 1 });
 }

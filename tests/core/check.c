@@ -86,7 +86,7 @@ static void check_job(const struct core *core, const struct job *job)
                     (job_has_systems(job) || late_is_open(job))) ||
                    job->unsure);
     }
-    assert(unsettled == job->unsettled);
+    assert(unsettled == job_progress(job)->unsettled);
     /* I7: the committed step stands on something that was committed here, or where it began. */
     assert(job_state_is_terminal(state->state) || job->unsure || state->committed_step <= highest ||
            (!state->weights_only && is_step_of_origin(state)));
@@ -101,7 +101,7 @@ static void check_job(const struct core *core, const struct job *job)
         /* I12: nor was it saved when its training had gone wrong, unless a person named it. */
         assert(!from || from->job != job || !given_up(state, &from->state));
     }
-    assert(!job_state_is_terminal(state->state) || job->unsettled);
+    assert(!job_state_is_terminal(state->state) || job_progress(job)->unsettled);
     assert(!state->divergence || state->divergence->n_rollbacks <= LIMIT_ROLLBACKS); /* I22 */
 }
 
@@ -172,24 +172,21 @@ static void check_groups(const struct host *host)
 /* What it counts is what its jobs are; and who waits with the scheduler may start. */
 static void check_quota(struct job *const *jobs, size_t job_count, const struct quota *quota)
 {
-    bool is_limited =
-        quota_capacity(quota) != QUOTA_UNLIMITED || !list_is_empty(&quota->meter_link);
-    uint64_t pending = 0, running = 0, used = 0, admitted = 0, barred = 0, stopping = 0;
+    const struct limit *limit = quota->limit;
+    int64_t running = 0, used = 0, admitted = 0, barred = 0, stopping = 0;
     bool may_overbook = false;
 
     for (size_t i = 0; i < job_count; i++) {
         const struct job *job = jobs[i];
         Wafer__Job__State state = job->state.state;
-        if (!quota_selects(quota, job))
-            continue;
-        pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
-        running += job_holds_systems(job);
-        assert(!job->admitted || !quota_is_spent_for(quota, job) || quota_counts(quota, job) ||
-               !list_is_empty(&quota->open_link));
         if (!quota_counts(quota, job))
             continue;
-        bool is_first = job_holds_systems(job), all_stop = state == WAFER__JOB__STATE__STOPPING;
-        for (size_t j = 0; !quota->counts_jobs && job->state.n_systems == 1 && j < job_count; j++) {
+        if (!limit_delays(limit) && (state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD))
+            used += quota_need_with(quota, job, demand_systems_in(job, job_queue(job)));
+        bool is_first = job_holds_systems(job) && limit->measure != MEASURE_WAITING;
+        bool all_stop = state == WAFER__JOB__STATE__STOPPING;
+        running += is_first;
+        for (size_t j = 0; limit_counts_devices(limit) && job->state.n_systems == 1 && j < job_count; j++) {
             const struct job *other = jobs[j];
             if (job_held_count(other) != 1 || other->state.systems[0] != job->state.systems[0] ||
                 !quota_counts(quota, other))
@@ -197,17 +194,17 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
             is_first &= j >= i; /* a shared GPU counts once */
             all_stop &= other->state.state == WAFER__JOB__STATE__STOPPING;
         }
-        size_t held = quota->counts_jobs ? 1 : job->state.n_systems;
-        used += is_first ? held : 0;
-        stopping += is_first && all_stop ? held : 0;
+        int64_t held = is_first ? quota_need_with(quota, job, (uint32_t)job->state.n_systems) : 0;
+        used += held;
+        stopping += all_stop ? held : 0;
         may_overbook |= job->admitted && (job->lends || job->has_claim);
-        admitted += is_limited && job->admitted && !job->is_barred ? quota_need(quota, job) : 0;
-        barred += is_limited && job->admitted && job->is_barred ? quota_need(quota, job) : 0;
+        if (limit_delays(limit) && job->admitted)
+            *(job->is_barred ? &barred : &admitted) += quota_need(quota, job);
         assert(job->admitted == (job->entry.chunk || job->has_claim));
     }
     list_foreach (&quota->parked, link) {
         const struct job *job = CONTAINER_OF(link, struct job, parked_link);
-        assert(quota_selects(quota, job) && quota_need(quota, job) >= quota->narrowest);
+        assert(quota_counts(quota, job) && quota_need(quota, job) >= quota->narrowest);
         assert(link->next == &quota->parked ||
                job_comes_before(job, CONTAINER_OF(link->next, struct job, parked_link)));
     }
@@ -215,13 +212,32 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
         assert(link->next == &quota->waiting ||
                job_comes_before(CONTAINER_OF(link, struct quota_seat, link)->job,
                                 CONTAINER_OF(link->next, struct quota_seat, link)->job));
-    assert(pending == quota->pending && running == quota->running && stopping == quota->stopping);
+    assert(running == quota->running && stopping == quota->stopping);
     assert(used == quota->used && admitted == quota->admitted && barred == quota->barred);
     assert(!admitted || may_overbook || used + admitted <= quota_capacity(quota) ||
            !list_is_empty(&quota->open_link));
-    assert(!admitted || !quota->meter.spent || !list_is_empty(&quota->open_link));
-    if (quota->further)
-        check_quota(jobs, job_count, quota->further);
+    assert(list_is_empty(&quota->waiting) || !quota->meter.is_spent || !list_is_empty(&quota->open_link));
+}
+
+static void check_owner(struct job *const *jobs, size_t job_count, const struct quota_owner *owner)
+{
+    for (const struct quota *quota = owner->quotas; quota; quota = quota->next)
+        check_quota(jobs, job_count, quota);
+    list_foreach (&owner->accounts, link) {
+        const struct account *account = CONTAINER_OF(link, struct owner_link, link)->account;
+        for (size_t at = 0; at < account->class_count && owner->kind == QUOTA_USER; at++) {
+            const struct quota_class *class = &account->classes[at];
+            uint64_t pending = 0, running = 0;
+            for (size_t i = 0; i < job_count; i++) {
+                Wafer__Job__State state = jobs[i]->state.state;
+                if (job_quotas(jobs[i]) != class)
+                    continue;
+                pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
+                running += job_holds_systems(jobs[i]);
+            }
+            assert(pending == class->pending && running == class->running);
+        }
+    }
 }
 
 static void check_array(const struct array *array)
@@ -294,14 +310,14 @@ void core_check(const struct core *core)
     for (struct array *array; (array = map_next(&core->arrays, &cursor));)
         check_array(array);
     cursor = 0;
-    for (struct quota *quota; (quota = map_next(&core->user_quotas, &cursor));)
-        check_quota(jobs, job_count, quota);
+    for (struct quota_owner *owner; (owner = map_next(&core->owners[QUOTA_USER], &cursor));)
+        check_owner(jobs, job_count, owner);
     cursor = 0;
-    for (struct quota *quota; (quota = map_next(&core->project_quotas, &cursor));)
-        for (; quota; quota = quota->next)
-            check_quota(jobs, job_count, quota);
+    for (struct quota_owner *owner; (owner = map_next(&core->owners[QUOTA_PROJECT], &cursor));)
+        for (; owner; owner = owner->next)
+            check_owner(jobs, job_count, owner);
     for (size_t i = 0; i < core->pool_count; i++) {
-        check_quota(jobs, job_count, &core->pools[i].quota);
+        check_owner(jobs, job_count, &core->pools[i].owner);
         check_parked(&core->pools[i]);
     }
     cursor = 0;

@@ -10,7 +10,7 @@
 #define NAME_BYTES 32
 
 struct holder {
-    uint32_t uid, systems, first_system, priority;
+    uint32_t uid, systems, first_system, priority, own_priority;
     int64_t granted_us, used_us; /* of its systems; earlier attempts */
     char project[NAME_BYTES], queue[NAME_BYTES];
 };
@@ -39,7 +39,7 @@ static void read_spec(struct holders *holders, const Wafer__Record *record)
 
     for (uint32_t i = 0; i < count; i++) {
         struct holder *holder = holder_of(holders, record->job_state->id + i);
-        holder->priority = spec->priority ? spec->priority->value : PRIORITY_DEFAULT;
+        holder->own_priority = spec->priority ? spec->priority->value : PRIORITY_DEFAULT;
         name_copy(holder->project, spec->project);
         name_copy(holder->queue, spec->queue ? spec->queue : "wafer");
     }
@@ -65,9 +65,7 @@ static bool is_named(const struct quota_rule *rule, const struct holder *holder)
 /* What somebody sets holds in place of what the file says, until he lets that hold again. */
 static void set_by_hand(struct holders *holders, const Wafer__QuotaState *state)
 {
-    struct quota_rule rule = { .kind = (enum quota_kind)state->kind,
-                               .uid = state->uid,
-                               .limits = QUOTA_LIMITS_NONE };
+    struct quota_rule rule = { .kind = (enum quota_kind)state->kind, .uid = state->uid };
     size_t i = 0;
 
     while (i < holders->rule_count &&
@@ -82,36 +80,36 @@ static void set_by_hand(struct holders *holders, const Wafer__QuotaState *state)
         return;
     rule.name = text_copy(state->name ? state->name : "");
     if (state->set->has_systems)
-        rule.limits.systems = state->set->systems;
+        rule_limit_get(&rule, MEASURE_HELD, RESOURCE_SYSTEMS)->most = state->set->systems;
     if (state->set->system_hours)
-        rule.limits.system_us = state->set->system_hours->max * HOUR_US;
+        rule_limit_get(&rule, MEASURE_USED, RESOURCE_SYSTEMS)->most = state->set->system_hours->max * HOUR_US;
     ARRAY_RESERVE(holders->rules, holders->rule_count, holders->rule_capacity);
     holders->rules[holders->rule_count++] = rule;
 }
 
-static bool is_selective(const struct quota_limits *limits)
+static bool is_selective(const struct quota_rule *limits)
 {
-    return limits->only.levels || limits->only.pool_count;
+    return limits->only.levels || limits->only.pools.count;
 }
 
 /* Those of the plain quota; NULL: none. */
-static const struct quota_limits *limits_of(const struct holders *holders,
+static const struct quota_rule *limits_of(const struct holders *holders,
                                             const struct quota_rules *rules,
                                             const struct holder *holder, enum quota_kind kind)
 {
-    const struct quota_limits *found = NULL;
+    const struct quota_rule *found = NULL;
 
     for (size_t i = 0; i < holders->rule_count; i++)
         if (holders->rules[i].kind == kind && is_named(&holders->rules[i], holder))
-            return &holders->rules[i].limits;
+            return &holders->rules[i];
     for (size_t i = 0; i < rules->count; i++) {
         const struct quota_rule *rule = &rules->items[i];
-        if (is_selective(&rule->limits))
+        if (is_selective(rule))
             continue;
         if (rule->kind == kind && !rule->every && is_named(rule, holder))
-            return &rule->limits;
+            return rule;
         if (rule->kind == kind && rule->every)
-            found = &rule->limits;
+            found = rule;
     }
     return found;
 }
@@ -136,12 +134,12 @@ static void add(const struct holders *holders, const struct holder *holder, enum
 }
 
 /* A scenario's selector has at most one pool. */
-static const char *only_pool(const struct quota_limits *limits)
+static const char *only_pool(const struct quota_rule *limits)
 {
-    return limits->only.pool_count ? limits->only.pools[0] : "";
+    return limits->only.pools.count ? limits->only.pools.items[0] : "";
 }
 
-static bool is_selected(const struct quota_limits *limits, const struct holder *holder)
+static bool is_selected(const struct quota_rule *limits, const struct holder *holder)
 {
     return (!limits->only.levels || limits->only.levels >> holder->priority / 100 & 1) &&
            (!*only_pool(limits) || strcmp(only_pool(limits), holder->queue) == 0);
@@ -152,8 +150,8 @@ static bool applies(const struct quota_rules *rules, const struct quota_rule *ru
 {
     for (const struct quota_rule *other = rules->items; other < rules->items + rules->count; other++)
         if (other->kind == rule->kind && !other->every && is_named(other, holder) &&
-            other->limits.only.levels == rule->limits.only.levels &&
-            strcmp(only_pool(&other->limits), only_pool(&rule->limits)) == 0)
+            other->only.levels == rule->only.levels &&
+            strcmp(only_pool(other), only_pool(rule)) == 0)
             return other == rule;
     return rule->every;
 }
@@ -166,14 +164,14 @@ static bool exceeds(const struct holders *holders, const struct quota_rule *rule
     uint32_t jobs = 0, systems = 0;
 
     for (struct holder *other = holders->items; other < holders->items + holders->count; other++) {
-        if (!other->systems || !is_counted(other, holder, rule->kind) || !is_selected(&rule->limits, other))
+        if (!other->systems || !is_counted(other, holder, rule->kind) || !is_selected(rule, other))
             continue;
         jobs++;
         systems += map_get(&seen, other->first_system) ? 0 : other->systems;
         map_put(&seen, other->first_system, other);
     }
     map_done(&seen);
-    return jobs > rule->limits.running || (is_selective(&rule->limits) && systems > rule->limits.systems);
+    return jobs > rule_limit(rule, MEASURE_HELD, RESOURCE_JOBS).most || (is_selective(rule) && systems > rule_limit(rule, MEASURE_HELD, RESOURCE_SYSTEMS).most);
 }
 
 const char *holders_add(struct holders *holders, const Wafer__Record *record,
@@ -191,6 +189,7 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
         return NULL;
     struct holder *holder = holder_of(holders, state->id);
     holder->uid = state->uid;
+    holder->priority = state->job_class ? state->job_class->priority : holder->own_priority;
     int64_t until_us = record->attempt ? record->attempt->ended_us : record->time_us;
     if (!state->n_systems)
         holder->used_us += holder->systems * (until_us - holder->granted_us);
@@ -203,8 +202,8 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
     for (size_t i = 0; holder->systems && i < rules->count; i++) {
         const struct quota_rule *rule = &rules->items[i];
         bool enters = record->kind == WAFER__RECORD_KIND__JOB_GRANTED ||
-                      (holder->priority != before.priority && !is_selected(&rule->limits, &before));
-        if (enters && is_selected(&rule->limits, holder) && applies(rules, rule, holder) &&
+                      (holder->priority != before.priority && !is_selected(rule, &before));
+        if (enters && is_selected(rule, holder) && applies(rules, rule, holder) &&
             exceeds(holders, rule, holder))
             return whose[rule->kind];
     }
@@ -212,18 +211,19 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
         return NULL;
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         uint64_t used = 0;
-        const struct quota_limits *limits =
+        const struct quota_rule *limits =
             limits_of(holders, rules, holder, (enum quota_kind)kind);
         int64_t used_us = 0;
-        if (!limits || !quota_counts_pool(limits, holder->queue))
+        if (!limits || !names_allow(&limits->pools, holder->queue))
             continue;
         for (size_t i = 0; i < holders->count; i++)
             if (is_counted(&holders->items[i], holder, (enum quota_kind)kind) &&
-                quota_counts_pool(limits, holders->items[i].queue))
+                names_allow(&limits->pools, holders->items[i].queue))
                 add(holders, &holders->items[i], (enum quota_kind)kind, record->time_us, &used,
                     &used_us);
         if ((kind != QUOTA_PROJECT || *holder->project) &&
-            (used > limits->systems || (record->time_us < DAY_US && used_us >= limits->system_us)))
+            ((int64_t)used > rule_limit(limits, MEASURE_HELD, RESOURCE_SYSTEMS).most ||
+             (record->time_us < DAY_US && used_us >= rule_limit(limits, MEASURE_USED, RESOURCE_SYSTEMS).most)))
             return whose[kind];
     }
     return NULL;

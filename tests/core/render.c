@@ -109,6 +109,9 @@ void render_record(struct buffer *text, const Wafer__Record *record)
     }
     if (record->array_count)
         number(text, "array_count", record->array_count);
+    const Wafer__JobClass *class = record->job_state ? record->job_state->job_class : NULL;
+    if (class && class->qos && record->has_spec)
+        buffer_format(text, " qos=%s/p%u", class->qos, class->priority / 100);
     if (record->has_cause)
         buffer_format(text, " %s", NAME(cause, record->cause));
     else if (record->job_state && record->job_state->has_cause)

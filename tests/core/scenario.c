@@ -31,7 +31,7 @@ static struct core *make_core(const struct scenario_site *site)
     };
     const struct core_pool other_way[] = { pools[1], pools[0] };
     owned(platform_free) Wafer__Platform *cpu = site->is_real ? cpu_platform_new("EUR") : NULL;
-    const struct core_pool real[] = {
+    struct core_pool real[] = {
         { "gpu", "gpu", site->price_micro, "EUR", .gpus = 1 },
         { "cpu", "cpu", site->price_micro / 10, "EUR", .figures = cpu },
     };
@@ -52,9 +52,11 @@ static struct core *make_core(const struct scenario_site *site)
                                         .notify_allow = &allowed,
                                         .notify_allow_count = 1 };
 
+    memcpy(real[0].prices, site->prices, sizeof(site->prices));
+    real[0].has_prices = site->prices[RESOURCE_GPUS];
     ck_assert_int_eq(url_parse("https://hooks.example.org/teams", &allowed, NULL), 0);
     struct core *core = core_new(&config);
-    core_set_quotas(core, &site->quotas);
+    scenario_set_policy(site, core);
     core_set_recovery(core, &site->recovery);
     core_set_spares(core, 0, site->spares);
     return core;
@@ -265,6 +267,10 @@ static void on_restart(struct scenario *scenario)
         scenario->site.webhooks[2].on = 1u << protobuf_c_enum_descriptor_get_value_by_name(
                                                   &wafer__notify_spec__event__descriptor, site)
                                                   ->value;
+    if (word(scenario, "gpu_cents", NULL)) {
+        scenario->site.prices[RESOURCE_GPUS] = (int64_t)value(scenario, "gpu_cents", 0) * 10000;
+        scenario->site.prices[RESOURCE_MEMORY] = (int64_t)value(scenario, "gib_cents", 0) * 10000;
+    }
     /* As release 0.7.0 wrote the journal. */
     for (size_t i = 0, is_old = value(scenario, "without_holds", 0);
          is_old && i < scenario->journal.count; i++)
@@ -390,7 +396,6 @@ static void on_account(struct scenario *scenario)
     const char *uid = word(scenario, "uid", NULL);
     struct account_filter filter = { .project = word(scenario, "project", NULL),
                                      .pool = word(scenario, "pool", NULL),
-                                     .currency = word(scenario, "currency", NULL),
                                      .of_user = uid,
                                      .uid = (uid_t)value(scenario, "uid", 0) };
     int64_t since_us = parse_time(word(scenario, "since", "0s"));
@@ -450,6 +455,7 @@ struct scenario *scenario_free(struct scenario *scenario)
     records_clear(&scenario->journal);
     records_clear(&scenario->records);
     holders_done(&scenario->holders);
+    scenario_clear_policy(&scenario->site);
     buffer_done(&scenario->text);
     wafer__reservation_state__free_unpacked(scenario->reservation, NULL);
     free(scenario->answer);

@@ -7,10 +7,10 @@
 
 #include "base/buffer.h"
 #include "holders.h"
+#include "model/message.h"
 #include "scenario.h"
 
-#define WORDS                      32
-#define SET(message, field, value) ((message)->has_##field = true, (message)->field = (value))
+#define WORDS 32
 
 /* What the files of the site say: from then on, also after a restart. */
 struct scenario_site {
@@ -20,6 +20,8 @@ struct scenario_site {
     struct preempt_rules preempt;
     struct quota_rule quota_items[8];
     struct quota_rules quotas;
+    Wafer__Scheduling policy;      /* of the verbs `rule` and `qos`, which replace `quotas` */
+    int64_t prices[RESOURCES];     /* of the real pool `gpu`, if one of them is set */
     struct recovery_rules recovery;
     uint32_t spares;                       /* of the first pool */
     size_t pool_count;                     /* 1: it has no gpu */
@@ -82,6 +84,9 @@ struct history {
 /* `facts.state` is NULL unless the job has ended. */
 void history_recall(const struct scenario *scenario, uint64_t id, struct history *ret);
 void history_donep(struct history *history);
+
+void scenario_set_policy(const struct scenario_site *site, struct core *core);
+void scenario_clear_policy(struct scenario_site *site);
 
 /* Hand `input` to the core, and write down all that follows. Each word must have been read. */
 void step(struct scenario *scenario);

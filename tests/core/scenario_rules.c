@@ -7,9 +7,11 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "core/usage/rule_keys.h"
 #include "model/bind/bind.h"
 #include "model/limits.h"
 #include "model/bind/priority.h"
+#include "model/message.h"
 #include "scenario_inside.h"
 
 static uint32_t priority_of(const char *text)
@@ -58,11 +60,12 @@ static void on_rules(struct scenario *scenario)
     step(scenario);
 }
 
-static int64_t micro_of(struct quota_rule *rule, const char *text)
+static struct limit *used_limit(struct quota_rule *rule, enum resource resource, uint32_t days)
 {
-    rule->limits.currency = "EUR";
-    rule->limits.budget_days = 2;
-    return (int64_t)strtoul(text, NULL, 10) * 10000; /* cents */
+    struct limit *limit = rule_limit_get(rule, MEASURE_USED, resource);
+
+    limit->period.days = days ?: limit->period.days;
+    return limit;
 }
 
 /* `quotas user:every=s2,p10 project:nlp=s4 queue:wafer=m2h,d1h`: systems at once, pending, array,
@@ -87,7 +90,7 @@ static void on_quotas(struct scenario *scenario)
         int r = sscanf(scenario->words[i], "%15[^:]:%31[^=]=%63s", kind, name, value);
         ck_assert_msg(r == 3, "'%s' is no quota", scenario->words[i]);
         scenario->used[i] = true;
-        *rule = (struct quota_rule){ .limits = QUOTA_LIMITS_NONE };
+        *rule = (struct quota_rule){};
         while (rule->kind < QUOTA_KINDS && strcmp(kinds[rule->kind], kind) != 0)
             rule->kind++;
         ck_assert_msg(rule->kind < QUOTA_KINDS, "'%s' is no kind of quota", kind);
@@ -96,29 +99,32 @@ static void on_quotas(struct scenario *scenario)
         rule->name = rule->kind == QUOTA_USER || rule->every ? NULL : name;
         for (char *rest = value, *part; (part = strtok_r(rest, ",", &rest));) {
             const char *of = strpbrk(part, "0123456789");
-            switch (*part) { /* s8: systems; p: pending; a: array; m: maximum; d: default */
-            case 's': rule->limits.systems = (uint32_t)strtoul(of, NULL, 10); break;
-            case 'p': rule->limits.pending = (uint32_t)strtoul(of, NULL, 10); break;
-            case 'a': rule->limits.array = (uint32_t)strtoul(of, NULL, 10); break;
-            case 'm': rule->limits.limit_max_us = parse_time(of); break;
-            case 'd': rule->limits.limit_default_us = parse_time(of); break;
-            case 'h': rule->limits.system_us = parse_time(of), rule->limits.system_days = 2; break;
-            case 't': rule->limits.system_us = parse_time(of), rule->limits.system_days = 1; break;
-            case 'g': rule->limits.pools = gpu_pool, rule->limits.pool_count = 1; break;
-            case 'r': rule->limits.running = (uint32_t)strtoul(of, NULL, 10); break;
+            int64_t number = of ? strtoll(of, NULL, 10) : 0;
+            switch (*part) {
+            case 's': rule_limit_get(rule, MEASURE_HELD, RESOURCE_SYSTEMS)->most = number; break;
+            case 'p': rule_limit_get(rule, MEASURE_WAITING, RESOURCE_JOBS)->most = number; break;
+            case 'a': rule_limit_get(rule, MEASURE_EACH, RESOURCE_TASKS)->most = number; break;
+            case 'm': rule_limit_get(rule, MEASURE_EACH, RESOURCE_TIME)->most = parse_time(of); break;
+            case 'd': rule->defaults.limit_us = parse_time(of); break;
+            case 'h': used_limit(rule, RESOURCE_SYSTEMS, 2)->most = parse_time(of); break;
+            case 't': used_limit(rule, RESOURCE_SYSTEMS, 1)->most = parse_time(of); break;
+            case 'g': rule->pools = (struct strings){ gpu_pool, 1 }; break;
+            case 'r': rule_limit_get(rule, MEASURE_HELD, RESOURCE_JOBS)->most = number; break;
             case 'o':
                 while (*of)
-                    rule->limits.only.levels |= 1U << (*of++ - '0');
+                    rule->only.levels |= 1U << (*of++ - '0');
                 break;
-            case 'G': rule->limits.only.pools = gpu_pool, rule->limits.only.pool_count = 1; break;
-            case 'W': rule->limits.only.pools = wafer_pool, rule->limits.only.pool_count = 1; break;
-            case 'M': rule->limits.priority_max = priority_of_level((unsigned)(*of - '0')); break;
-            case 'D': rule->limits.priority_default = priority_of_level((unsigned)(*of - '0')); break;
-            case 'S': rule->limits.system_since_us = parse_time(of); break;
-            case 'A': rule->limits.system_days = ACCOUNT_DAYS; break;
-            case 'k': rule->limits.grace_max_us = parse_time(of); break;
-            case 'w': rule->limits.warn_micro = micro_of(rule, of); break;
-            case 'b': rule->limits.budget_micro = micro_of(rule, of); break;
+            case 'G': rule->only.pools = (struct strings){ gpu_pool, 1 }; break;
+            case 'W': rule->only.pools = (struct strings){ wafer_pool, 1 }; break;
+            case 'M':
+                rule_limit_get(rule, MEASURE_EACH, RESOURCE_PRIORITY)->least = priority_of_level((unsigned)number);
+                break;
+            case 'D': rule->defaults.priority = priority_of_level((unsigned)number); break;
+            case 'S': used_limit(rule, RESOURCE_SYSTEMS, 0)->period.since_us = parse_time(of); break;
+            case 'A': used_limit(rule, RESOURCE_SYSTEMS, ACCOUNT_DAYS); break;
+            case 'k': rule_limit_get(rule, MEASURE_EACH, RESOURCE_GRACE)->most = parse_time(of); break;
+            case 'w': used_limit(rule, RESOURCE_COST, 2)->warn = number * 10000; break;
+            case 'b': used_limit(rule, RESOURCE_COST, 2)->most = number * 10000; break;
             default: ck_abort_msg("'%s' is no limit", part);
             }
         }
@@ -126,6 +132,71 @@ static void on_quotas(struct scenario *scenario)
     }
     core_set_quotas(scenario->core, quotas);
     core_set_quotas(scenario->shadow, quotas);
+    scenario->input.type = INPUT_TIMER;
+    step(scenario);
+}
+
+void scenario_set_policy(const struct scenario_site *site, struct core *core)
+{
+    const Wafer__Scheduling *policy = &site->policy;
+    owned(free) struct quota_rule *rules = memory_new(policy->n_quotas * sizeof(*rules) + 1);
+    struct bind_errors errors = { .items = NULL };
+
+    for (size_t i = 0; i < policy->n_quotas; i++) {
+        const Wafer__QuotaRule *keys = policy->quotas[i];
+        rules[i].every = keys->has_every;
+        rules[i].kind = keys->project ? QUOTA_PROJECT : keys->queue ? QUOTA_QUEUE : (enum quota_kind)keys->every;
+        rules[i].uid = keys->uid;
+        rules[i].name = keys->project ?: keys->queue;
+        rule_keys_read(&rules[i], keys, "EUR", &errors);
+        ck_assert_msg(!errors.count, "%s", errors.count ? errors.items[0].text : "");
+    }
+    core_set_qos(core, policy);
+    core_set_quotas(core, policy->n_quotas ? &(struct quota_rules){ rules, policy->n_quotas, 7 } : &site->quotas);
+}
+
+static void clear_rules(Wafer__Scheduling *policy)
+{
+    while (policy->n_quotas)
+        wafer__quota_rule__free_unpacked(policy->quotas[--policy->n_quotas], NULL);
+    free(TAKE(policy->quotas));
+}
+
+void scenario_clear_policy(struct scenario_site *site)
+{
+    clear_rules(&site->policy);
+    while (site->policy.n_qos)
+        wafer__qos__free_unpacked(site->policy.qos[--site->policy.n_qos], NULL);
+    free(TAKE(site->policy.qos));
+}
+
+/* `rule {every: user, held: {cpus: 8}}` adds a rule as scheduling.yaml has it, and `rule none` removes
+ * all. `qos {name: low, priority: p3}` adds a QOS. From then on, also after a restart. */
+static void on_policy(struct scenario *scenario, const char *verb)
+{
+    Wafer__Scheduling *policy = &scenario->site.policy;
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    struct bind_errors errors = { .items = NULL };
+    bool is_qos = strcmp(verb, "qos") == 0, is_none = strcmp(scenario->words[0], "none") == 0;
+    ProtobufCMessage *message = NULL;
+
+    for (size_t i = 0; i < scenario->count; i++) {
+        if (!scenario->used[i])
+            buffer_format(&text, "%s ", scenario->words[i]);
+        scenario->used[i] = true;
+    }
+    if (!is_none)
+        bind_yaml(is_qos ? &wafer__qos__descriptor : &wafer__quota_rule__descriptor,
+                  (const char *)buffer_data(&text), text.length, text.length, &message, NULL, &errors);
+    ck_assert_msg(!errors.count, "%s", errors.count ? errors.items[0].text : "");
+    if (is_none)
+        clear_rules(policy);
+    else if (is_qos)
+        MESSAGE_APPEND(policy, qos, (Wafer__Qos *)message);
+    else
+        MESSAGE_APPEND(policy, quotas, (Wafer__QuotaRule *)message);
+    scenario_set_policy(&scenario->site, scenario->core);
+    scenario_set_policy(&scenario->site, scenario->shadow);
     scenario->input.type = INPUT_TIMER;
     step(scenario);
 }
@@ -232,6 +303,8 @@ const struct scenario_verb scenario_rules[] = {
     { "approvals", .alone = on_approvals },
     { "rules", .alone = on_rules },
     { "quotas", .alone = on_quotas },
+    { "rule", .with_verb = on_policy },
+    { "qos", .with_verb = on_policy },
     { "recovery", .alone = on_recovery },
     { .verb = NULL },
 };

@@ -60,7 +60,7 @@ static void check_quota(struct world *world, const struct ledger *ledger,
     const struct quota_rules quotas = site_quotas(world);
     uint32_t uid = record->job_state->uid;
     unsigned pending = 0;
-    uint64_t systems = 0;
+    int64_t systems = 0;
     size_t cursor = 0;
 
     if (!quotas.count)
@@ -70,26 +70,26 @@ static void check_quota(struct world *world, const struct ledger *ledger,
             continue;
         pending += job->state->state == WAFER__JOB__STATE__PENDING ||
                    job->state->state == WAFER__JOB__STATE__HELD;
-        systems += job->state->used && job->state->used->has_held_us ? 0 : job->state->n_systems;
+        systems += job->state->used && job->state->used->has_held_us ? 0 : (int64_t)job->state->n_systems;
     }
-    const struct quota_limits *limits = &quotas.items->limits;
-    if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED && pending > limits->pending)
-        world_fail(world, "of user %u %u jobs wait, of at most %u", uid, pending, limits->pending);
-    if (record->kind == WAFER__RECORD_KIND__JOB_GRANTED && systems > limits->systems)
-        world_fail(world, "user %u has %llu systems, of at most %u", uid,
-                   (unsigned long long)systems, limits->systems);
+    const struct quota_rule *rule = quotas.items;
+    if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED && pending > MOST_OF(rule, WAITING, JOBS))
+        world_fail(world, "of user %u %u jobs wait, of at most %ld", uid, pending, MOST_OF(rule, WAITING, JOBS));
+    if (record->kind == WAFER__RECORD_KIND__JOB_GRANTED && systems > MOST_OF(rule, HELD, SYSTEMS))
+        world_fail(world, "user %u has %llu systems, of at most %ld", uid,
+                   (unsigned long long)systems, MOST_OF(rule, HELD, SYSTEMS));
 }
 
 /* Whether the job holds systems, and the rule selects it. */
 static bool runs_under(const struct quota_rule *rule, const struct ledger_job *job)
 {
-    const struct quota_only *only = &rule->limits.only;
+    const struct quota_only *only = &rule->only;
 
     if (job->unsure || !job->state->n_systems || (job->state->used && job->state->used->has_held_us))
         return false;
     uint32_t level = job->terms->priority ? job->terms->priority->value / 100 : 2;
     return (!only->levels || only->levels >> level & 1) &&
-           (!only->pool_count || strcmp(only->pools[0], job->pool) == 0);
+           (!only->pools.count || strcmp(only->pools.items[0], job->pool) == 0);
 }
 
 /* I22: after a grant or an update, the running jobs exceed no selective quota of that job. */
@@ -109,9 +109,9 @@ static void check_selective_quotas(struct world *world, const struct ledger *led
                 jobs++;
                 systems += other->state->n_systems;
             }
-        if (jobs > rule->limits.running || systems > rule->limits.systems)
-            world_fail(world, "%zu jobs with %zu systems run under quotas[%zu], of at most %u and %u",
-                       jobs, systems, i, rule->limits.running, rule->limits.systems);
+        if ((int64_t)jobs > MOST_OF(rule, HELD, JOBS) || (int64_t)systems > MOST_OF(rule, HELD, SYSTEMS))
+            world_fail(world, "%zu jobs with %zu systems run under quotas[%zu], of at most %ld and %ld",
+                       jobs, systems, i, MOST_OF(rule, HELD, JOBS), MOST_OF(rule, HELD, SYSTEMS));
     }
 }
 

@@ -15,7 +15,7 @@ tests_dst_dst_SOURCES = \
   tests/dst/oracle.c \
   tests/dst/programs.c \
   tests/dst/recovery.c \
-  tests/dst/scheduling.c tests/dst/scheduling.h \
+  tests/dst/rule_macros.h tests/dst/scheduling.c tests/dst/scheduling.h \
   tests/dst/scratch.c tests/dst/scratch.h \
   tests/dst/shrink.c tests/dst/shrink.h \
   tests/dst/site.c \

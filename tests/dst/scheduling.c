@@ -1,8 +1,10 @@
 /* The scheduling invariants I29 to I32, I36 and I38. They count systems and jobs afresh, and use
  * neither the scheduler's queue nor the quota counters. */
 #include "scheduling.h"
+
 #include "base/minmax.h"
 #include "core/fallback/recall.h"
+#include "rule_macros.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -44,16 +46,17 @@ static bool has_spent_budget(const struct audit *audit, uid_t uid)
 {
     const struct core *core = audit->core;
     const struct quota_rules quotas = audit->quotas;
-    const struct quota_limits *limits = &quotas.items->limits;
     const struct account_filter filter = { .of_user = true, .uid = uid };
 
-    if (!quotas.count || !limits->currency)
+    if (!quotas.count || MOST_OF(quotas.items, USED, COST) == NO_LIMIT)
         return false;
+    const struct limit hours = LIMIT_OF(quotas.items, USED, SYSTEMS),
+                       cost = LIMIT_OF(quotas.items, USED, COST);
     int64_t tomorrow_us = core->now_us + DAY_US;
-    return accounts_sum(core, &filter, tomorrow_us - limits->system_days * DAY_US).system_us >=
-               limits->system_us ||
-           accounts_sum(core, &filter, tomorrow_us - limits->budget_days * DAY_US).cost_micro >=
-               limits->budget_micro;
+    return accounts_sum(core, &filter, tomorrow_us - hours.period.days * DAY_US).system_us >=
+               hours.most ||
+           accounts_sum(core, &filter, tomorrow_us - cost.period.days * DAY_US).cost_micro >=
+               cost.most;
 }
 
 /* ---- I29, I30 ---- */
@@ -107,7 +110,8 @@ static bool has_systems(const struct core *core, const struct job *job, int64_t 
 
 static bool is_selected(const struct quota_rule *rule, const struct job *job)
 {
-    return quota_only_selects(&rule->limits.only, job->account->pool, priority_of(job));
+    return quota_only_selects(&rule->only, job->account->pool, job->account->project,
+                              job_quotas(job)->class);
 }
 
 /* Whether both jobs count in the same quota of this rule for every user or queue. */
@@ -141,7 +145,7 @@ static bool has_quota(const struct audit *audit, const struct job *job)
                 jobs++;
             }
         if (is_selected(rule, job) &&
-            (systems > rule->limits.systems || jobs > rule->limits.running))
+            (systems > MOST_OF(rule, HELD, SYSTEMS) || jobs > MOST_OF(rule, HELD, JOBS)))
             return false;
     }
     return true;
@@ -336,7 +340,8 @@ static bool may_stay_away(const struct audit *audit, const struct job *job, cons
     bool is_bound = used->ran_elsewhere && (used->moves >= 4 || spec->program);
 
     for (size_t i = 0; i < audit->quotas.count; i++)
-        is_refused |= audit->quotas.items[i].limits.systems < job_systems_in(job, home->name);
+        is_refused |=
+            MOST_OF(&audit->quotas.items[i], HELD, SYSTEMS) < job_systems_in(job, home->name);
     return is_about_to_start || is_refused || is_choosy || is_bound;
 }
 

@@ -30,47 +30,25 @@ static struct preempt_rules preempt_of(const struct world *world)
  */
 static struct quota_rules plain_quotas(const struct world *world)
 {
-    static const struct quota_rule all[] = {
-        { QUOTA_USER, true, 0, NULL, QUOTA_LIMITS_OF(5) },
-        { QUOTA_USER, true, 0, NULL, QUOTA_LIMITS_OF(6) },
-    };
-    static const struct quota_rule few = { .kind = QUOTA_USER,
-                                           .every = true,
-                                           .limits = { .systems = 6,
-                                                       .pending = 5,
-                                                       .array = QUOTA_UNLIMITED,
-                                                       .running = QUOTA_UNLIMITED,
-                                                       .limit_max_us = INT64_MAX,
-                                                       .submitted = QUOTA_UNLIMITED,
-                                                       .job_systems_max = QUOTA_UNLIMITED,
-                                                       .grace_max_us = INT64_MAX,
-                                                       .system_us = INT64_MAX,
-                                                       .warn_micro = INT64_MAX,
-                                                       .budget_micro = INT64_MAX } };
-    static struct quota_rule window = { .kind = QUOTA_USER,
-                                        .every = true,
-                                        .limits = { .systems = 6,
-                                                    .pending = QUOTA_UNLIMITED,
-                                                    .array = QUOTA_UNLIMITED,
-                                                    .running = QUOTA_UNLIMITED,
-                                                    .limit_max_us = INT64_MAX,
-                                                    .submitted = QUOTA_UNLIMITED,
-                                                    .job_systems_max = QUOTA_UNLIMITED,
-                                                    .grace_max_us = INT64_MAX,
-                                                    .system_days = 1,
-                                                    .warn_micro = 5000000,
-                                                    .budget_micro = 30000000,
-                                                    .currency = "EUR",
-                                                    .budget_days = 2 } };
+    static struct quota_rule rule;
     size_t which = world->seed / 5 % 4;
+    bool few_may_wait = world->seed / 17 % 4 == 3; /* the others are told to come again */
+    bool has_window = !few_may_wait && which == 2 && !world->controller.relaxed;
 
-    window.limits.system_us = 20 * SECOND_US * world->pace->slow;
-    if (world->seed / 17 % 4 == 3) /* few may wait: the others are told to come again */
-        return (struct quota_rules){ .items = &few, .count = 1 };
-    return (struct quota_rules){
-        .items = which == 2 && !world->controller.relaxed ? &window : &all[which % 2],
-        .count = which < 3,
-    };
+    rule.kind = QUOTA_USER;
+    rule.every = true;
+    rule.limit_count = 0;
+    SET_LIMIT(&rule, HELD, SYSTEMS)->most = few_may_wait || has_window ? 6 : 5 + (int64_t)(which % 2);
+    if (few_may_wait)
+        SET_LIMIT(&rule, WAITING, JOBS)->most = 5;
+    if (has_window) {
+        SET_LIMIT(&rule, USED, SYSTEMS)->most = 20 * SECOND_US * world->pace->slow;
+        SET_LIMIT(&rule, USED, SYSTEMS)->period.days = 1;
+        SET_LIMIT(&rule, USED, COST)->warn = 5000000;
+        SET_LIMIT(&rule, USED, COST)->most = 30000000;
+        SET_LIMIT(&rule, USED, COST)->period.days = 2;
+    }
+    return (struct quota_rules){ .items = &rule, .count = few_may_wait || which < 3 };
 }
 
 static unsigned draw(uint64_t *bits, unsigned count)
@@ -97,17 +75,16 @@ struct quota_rules site_quotas(const struct world *world)
     rules[0] = *plain.items;
     unsigned levels = draw(&bits, 7);
     for (size_t i = 1; i < ELEMENTS(rules); i++, levels = (levels + 2) % 7) {
-        struct quota_limits *limits = &rules[i].limits;
-        rules[i] = (struct quota_rule){ draw(&bits, 3) ? QUOTA_USER : QUOTA_QUEUE, true, 0, NULL,
-                                        QUOTA_LIMITS_NONE };
-        limits->only.levels = levels << 1;
-        limits->only.pools = &pools[!draw(&bits, 4)];
-        limits->only.pool_count = !levels || draw(&bits, 2);
+        struct quota_rule *rule = &rules[i];
+        *rule = (struct quota_rule){ .kind = draw(&bits, 3) ? QUOTA_USER : QUOTA_QUEUE, .every = true };
+        rule->only.levels = levels << 1;
+        rule->only.pools.items = &pools[!draw(&bits, 4)];
+        rule->only.pools.count = !levels || draw(&bits, 2);
         unsigned keys = 1 + draw(&bits, 3);
         if (keys & 1)
-            limits->systems = 5;
+            SET_LIMIT(rule, HELD, SYSTEMS)->most = 5;
         if (keys & 2)
-            limits->running = 1 + draw(&bits, 3);
+            SET_LIMIT(rule, HELD, JOBS)->most = 1 + draw(&bits, 3);
     }
     return (struct quota_rules){ .items = rules, .count = ELEMENTS(rules) };
 }
@@ -201,21 +178,21 @@ void site_story(struct world *world)
     story_say(story, recovery);
     if (!quotas.count)
         return;
-    bool few = quotas.items->limits.pending != QUOTA_UNLIMITED;
+    bool few = MOST_OF(quotas.items, WAITING, JOBS) != NO_LIMIT;
     owned(free) char *most =
-        text_format(few ? "quotas user:every=s%u,p%u" : "quotas user:every=s%u",
-                    quotas.items->limits.systems, quotas.items->limits.pending);
+        text_format(few ? "quotas user:every=s%ld,p%ld" : "quotas user:every=s%ld",
+                    MOST_OF(quotas.items, HELD, SYSTEMS), MOST_OF(quotas.items, WAITING, JOBS));
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     buffer_append_text(&text, most);
     for (size_t i = 1; i < quotas.count; i++) {
-        const struct quota_limits *limits = &quotas.items[i].limits;
-        buffer_format(&text, " %s:every=s%u,r%u", quotas.items[i].kind == QUOTA_USER ? "user" : "queue",
-                      limits->systems, limits->running);
+        const struct quota_rule *limits = &quotas.items[i];
+        buffer_format(&text, " %s:every=s%ld,r%ld", quotas.items[i].kind == QUOTA_USER ? "user" : "queue",
+                      MOST_OF(limits, HELD, SYSTEMS), MOST_OF(limits, HELD, JOBS));
         for (unsigned level = 0; level < PRIORITY_LEVELS; level++)
             if (limits->only.levels & 1U << level)
                 buffer_format(&text, ",o%u", level);
-        if (limits->only.pool_count)
-            buffer_append_text(&text, *limits->only.pools[0] == 'g' ? ",G" : ",W");
+        if (limits->only.pools.count)
+            buffer_append_text(&text, *limits->only.pools.items[0] == 'g' ? ",G" : ",W");
     }
     owned(free) char *line = buffer_text(&text);
     story_say(story, line);

@@ -42,7 +42,7 @@ static void require(struct world *world, bool is_true, uint64_t job, const char 
 static bool selects(const struct quota_rule *rule, uid_t uid, const struct terms *job)
 {
     if (rule->kind == QUOTA_USER)
-        return job->uid == uid && rule->limits.only.levels >> job->priority / 100 & 1;
+        return job->uid == uid && rule->only.levels >> job->priority / 100 & 1;
     return is_same(rule->name, rule->kind == QUOTA_QUEUE ? job->pool : job->project);
 }
 
@@ -54,8 +54,8 @@ static bool is_no_worse(int64_t value, const int64_t *before, int64_t least, int
 }
 
 /* The active jobs of the quota, except the replicas of `service` and the jobs on their way in. */
-static size_t count_jobs(const struct world *world, const struct quota_rule *rule, uid_t uid,
-                         bool only_pending, const char *service)
+static int64_t count_jobs(const struct world *world, const struct quota_rule *rule, uid_t uid,
+                          bool only_pending, const char *service)
 {
     size_t count = 0, cursor = 0;
 
@@ -75,31 +75,31 @@ static void check_quota(struct world *world, const Wafer__Record *record,
                         const struct quota_rule *rule, const struct terms *had,
                         const struct terms *job)
 {
-    const struct quota_limits *limits = &rule->limits;
     const Wafer__JobState *state = record->job_state;
     bool is_replica = state->used && state->used->is_replica;
-    size_t added = record->array_count ?: 1;
+    int64_t added = record->array_count ?: 1;
 
     require(world,
-            is_no_worse(job->systems, had ? &had->systems : NULL, limits->job_systems_min,
-                        limits->job_systems_max),
+            is_no_worse(job->systems, had ? &had->systems : NULL,
+                        LIMIT_OF(rule, EACH, SYSTEMS).least, MOST_OF(rule, EACH, SYSTEMS)),
             state->id, "gets a size that its quota forbids");
     require(world,
             is_replica || is_no_worse(job->limit_us, had ? &had->limit_us : NULL,
-                                      limits->limit_min_us, limits->limit_max_us),
+                                      LIMIT_OF(rule, EACH, TIME).least, MOST_OF(rule, EACH, TIME)),
             state->id, "gets a time limit that its quota forbids");
-    require(
-        world,
-        is_no_worse(job->priority, had ? &had->priority : NULL, limits->priority_max, INT64_MAX),
-        state->id, "gets a priority that its quota forbids");
+    require(world,
+            is_no_worse(job->priority, had ? &had->priority : NULL,
+                        LIMIT_OF(rule, EACH, PRIORITY).least, INT64_MAX),
+            state->id, "gets a priority that its quota forbids");
     if (had)
         return;
-    require(world, added <= limits->array, state->id, "has too many tasks");
-    require(world, count_jobs(world, rule, job->uid, false, "") + added <= limits->submitted,
+    require(world, added <= MOST_OF(rule, EACH, TASKS), state->id, "has too many tasks");
+    require(world,
+            count_jobs(world, rule, job->uid, false, "") + added <= MOST_OF(rule, ACTIVE, JOBS),
             state->id, "enters a quota that has too many jobs");
     require(world,
             state->n_systems ||
-                count_jobs(world, rule, job->uid, true, "") + added <= limits->pending,
+                count_jobs(world, rule, job->uid, true, "") + added <= MOST_OF(rule, WAITING, JOBS),
             state->id, "enters a quota that has too many pending jobs");
 }
 
@@ -157,8 +157,8 @@ static void check_service(struct world *world, const Wafer__Record *record)
     /* During an update, the replicas that a rollback wants may still exist. */
     for (size_t i = 0; i < quotas.count && revision->replicas > service->n_replicas; i++) {
         const struct quota_rule *rule = &quotas.items[i];
-        size_t jobs = count_jobs(world, rule, job.uid, false, service->name) + revision->replicas;
-        require(world, !selects(rule, job.uid, &job) || jobs <= rule->limits.submitted,
+        int64_t jobs = count_jobs(world, rule, job.uid, false, service->name) + revision->replicas;
+        require(world, !selects(rule, job.uid, &job) || jobs <= MOST_OF(rule, ACTIVE, JOBS),
                 revision->job->id, "gets more replicas than its quota allows");
     }
 }

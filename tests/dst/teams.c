@@ -107,24 +107,24 @@ struct quota_rules teams_quotas(const struct world *world)
     static struct quota_rule rules[5];
     bool is_strict = world->teams.is_strict;
 
-    rules[0] = (struct quota_rule){ QUOTA_PROJECT, false, 0, "a", QUOTA_LIMITS_NONE };
-    rules[0].limits.limit_max_us = (is_strict ? 30 : 80) * SECOND_US;
-    rules[0].limits.priority_max = is_strict ? 299 : 0;
-    rules[0].limits.array = 2;
-    rules[1] = (struct quota_rule){ QUOTA_PROJECT, false, 0, "b", QUOTA_LIMITS_NONE };
-    rules[1].limits.submitted = is_strict ? 2 : 5;
-    rules[1].limits.job_systems_max = is_strict ? 1 : 2;
-    rules[1].limits.limit_min_us = 20 * SECOND_US;
-    rules[2] = (struct quota_rule){ QUOTA_PROJECT, false, 0, "c", QUOTA_LIMITS_NONE };
-    rules[2].limits.pending = 8;
-    rules[2].limits.job_systems_min = is_strict ? 2 : 0;
-    rules[3] = (struct quota_rule){ QUOTA_QUEUE, false, 0, "gpu", QUOTA_LIMITS_NONE };
-    rules[3].limits.limit_max_us = 60 * SECOND_US;
-    rules[3].limits.submitted = 3;
-    rules[4] = (struct quota_rule){ QUOTA_USER, true, 0, NULL, QUOTA_LIMITS_NONE };
-    rules[4].limits.only.levels = 1U << 1;
-    rules[4].limits.limit_max_us = 50 * SECOND_US;
-    rules[4].limits.pending = 2;
+    rules[0] = (struct quota_rule){ .kind = QUOTA_PROJECT, .every = false, .name = "a" };
+    SET_LIMIT(&rules[0], EACH, TIME)->most = (is_strict ? 30 : 80) * SECOND_US;
+    SET_LIMIT(&rules[0], EACH, PRIORITY)->least = is_strict ? 299 : 0;
+    SET_LIMIT(&rules[0], EACH, TASKS)->most = 2;
+    rules[1] = (struct quota_rule){ .kind = QUOTA_PROJECT, .every = false, .name = "b" };
+    SET_LIMIT(&rules[1], ACTIVE, JOBS)->most = is_strict ? 2 : 5;
+    SET_LIMIT(&rules[1], EACH, SYSTEMS)->most = is_strict ? 1 : 2;
+    SET_LIMIT(&rules[1], EACH, TIME)->least = 20 * SECOND_US;
+    rules[2] = (struct quota_rule){ .kind = QUOTA_PROJECT, .every = false, .name = "c" };
+    SET_LIMIT(&rules[2], WAITING, JOBS)->most = 8;
+    SET_LIMIT(&rules[2], EACH, SYSTEMS)->least = is_strict ? 2 : 0;
+    rules[3] = (struct quota_rule){ .kind = QUOTA_QUEUE, .every = false, .name = "gpu" };
+    SET_LIMIT(&rules[3], EACH, TIME)->most = 60 * SECOND_US;
+    SET_LIMIT(&rules[3], ACTIVE, JOBS)->most = 3;
+    rules[4] = (struct quota_rule){ .kind = QUOTA_USER, .every = true, .name = NULL };
+    rules[4].only.levels = 1U << 1;
+    SET_LIMIT(&rules[4], EACH, TIME)->most = 50 * SECOND_US;
+    SET_LIMIT(&rules[4], WAITING, JOBS)->most = 2;
     return (struct quota_rules){ rules, world->controller.relaxed ? 0 : ELEMENTS(rules), 0 };
 }
 

@@ -26,6 +26,7 @@
 #include "guards.h"
 #include "ledger.h"
 #include "scratch.h"
+#include "rule_macros.h"
 #include "story.h"
 #include "virtual/vault.h"
 

@@ -27,7 +27,7 @@ rules 1 'every: user, uid: 3' 'queue: gpu, systems: 1' 'user: nobody-of-this-nam
 "$top_builddir/waferd" --config "$folder/site.yaml" --check-config >"$folder/out" 2>&1
 [ $? -eq 78 ] && out_has 'exactly one of every, user' && out_has "unknown queue 'gpu'" &&
     out_has 'nobody-of-this-name' && out_has 'duplicates the user, project or queue of quotas[3]' &&
-    out_has 'default_limit must not exceed max_limit' && out_has 'no pool is priced in USD' &&
+    out_has 'the default time limit must not exceed the maximum' && out_has 'no pool is priced in USD' &&
     out_has 'whole number of days'
 ok 'rules that make no sense are refused, each by its place'
 

@@ -32,25 +32,21 @@ is_idle() { [ "$(wafer quota show -o json | jq '[.items[] | .running + .pending]
 end_jobs() { wafer -q cancel --now --yes "$@" && within 60 is_idle; }
 
 p1='only: {priorities: [p1]}'
-refuses 'requires pools, priorities or both' 'every: user, only: {pools: []}' &&
+refuses 'requires pools, priorities, projects or qos' 'every: user, only: {pools: []}' &&
     refuses "unknown pool 'gpus' in only.pools" 'every: user, only: {pools: [gpus]}' &&
     refuses 'not a priority' 'every: user, only: {priorities: [debug]}' &&
     refuses 'either pools or only.pools' 'every: user, only: {pools: [gpu]}, pools: [gpu], systems: 1' &&
     refuses 'selects no job' 'queue: wafer, only: {pools: [gpu]}' &&
     refuses 'storage is not counted by pool' "every: user, $p1, storage: 1G" &&
     refuses 'without only.priorities' "every: user, $p1, max_priority: p2" &&
-    refuses 'cannot be p0' 'project: a, default_priority: p0' &&
-    refuses 'not be higher than max_priority' 'project: a, default_priority: p1, max_priority: p2' &&
-    refuses 'min_systems must not exceed' 'project: a, min_systems: 2, max_systems: 1' &&
-    refuses 'min_limit must not exceed' 'project: a, min_limit: 2h, max_limit: 1h' &&
+    refuses 'cannot be a default' 'project: a, default_priority: p0' &&
+    refuses 'not be higher than the maximum' 'project: a, default_priority: p1, max_priority: p2' &&
+    refuses 'minimum number of systems must not exceed' 'project: a, min_systems: 2, max_systems: 1' &&
+    refuses 'minimum time limit must not exceed' 'project: a, min_limit: 2h, max_limit: 1h' &&
     refuses 'requires window, since or both' 'project: a, system_hours: {max: 1}' &&
     refuses 'since must be a date' 'project: a, system_hours: {max: 1, since: 2026-02-30}' &&
     refuses "quotas[0], with the same 'only'" 'project: a, only: {pools: [gpu, wafer]}' 'project: a, only: {pools: [wafer, gpu]}'
 ok 'an invalid rule is refused with its cause'
-set --
-for others in '' ,p0 ,p2 ,p3 ,p0,p2 ,p0,p3 ,p2,p3 ,p0,p2,p3; do set -- "$@" "every: project, only: {priorities: [p1$others]}"; done
-rules "$@" "project: a, $p1" && is_valid && refuses 'more than 8 rules' "$@" 'project: a, only: {pools: [gpu]}'
-ok 'eight selective rules of a project may select one job'
 
 example debug
 site_begin

@@ -530,7 +530,7 @@ END_TEST
 
 START_TEST(a_rollback_that_adds_replicas_needs_room_in_the_quota)
 {
-    struct quota_rule rule = { QUOTA_USER, true, 0, NULL, QUOTA_LIMITS_NONE };
+    struct quota_rule rule = { .kind = QUOTA_USER, .every = true };
 
     up("replicas=3");
     REPORT(1, WORKING);
@@ -539,10 +539,10 @@ START_TEST(a_rollback_that_adds_replicas_needs_room_in_the_quota)
     for (unsigned job = 1; job <= 3; job++)
         run("ended job=%u epoch=now cause=CANCELLED", job);
     assert_jobs("---r");
-    rule.limits.submitted = 2;
+    rule_limit_get(&rule, MEASURE_ACTIVE, RESOURCE_JOBS)->most = 2;
     core_set_quotas(core, &(struct quota_rules){ &rule, 1, 0 });
     assert_has(run("ask service_rollback uid=7 name=chat"), "E_QUOTA 75");
-    rule.limits.submitted = 5;
+    rule_limit_get(&rule, MEASURE_ACTIVE, RESOURCE_JOBS)->most = 5;
     core_set_quotas(core, &(struct quota_rules){ &rule, 1, 0 });
     assert_accepted(run("ask service_rollback uid=7 name=chat"));
 }

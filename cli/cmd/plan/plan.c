@@ -43,7 +43,7 @@ static void print_job(const struct command *command, const Wafer__Plan *plan)
     uint32_t systems = job->systems->requested; /* a resume may ask for others than the file */
 
     job_terms(plan->spec, &terms);
-    priority_format(terms.priority, priority);
+    priority_format(job->priority, priority);
     page_heading(command, STYLE_NONE, "plan  %s", plan->spec->name);
     page_format(
         command, "job", "%" PRIu32 " system%s%s, queue %s, priority %s, limit %s, class %s%s",
@@ -52,6 +52,8 @@ static void print_job(const struct command *command, const Wafer__Plan *plan)
         job->queue ? job->queue : "-", priority,
         job->has_limit_s ? units_seconds(job->limit_s).text : "none", level_name(job->has_class_ ? job->class_ : terms.level),
         job->has_resumed_from ? ", resumes from a checkpoint" : "");
+    if (job->qos)
+        page_format(command, "qos", "%s", job->qos);
     if (terms.array_first <= terms.array_last)
         page_format(command, "array", "%" PRIu32 " tasks; this plan describes the first",
                     terms.array_size);
@@ -151,6 +153,9 @@ static void print_quota(const struct command *command, const Wafer__Plan *plan,
         buffer_format(&text, "%s%s of %s %s in %" PRIi64 "d", text.length ? ", " : "", quota->cost,
                       quota->budget_hard ? quota->budget_hard : quota->budget_soft, quota->currency,
                       quota->budget_window_s / 86400);
+    for (size_t i = 0; i < quota->n_limits; i++)
+        if (quota->limits[i]->note && quota->limits[i]->used)
+            buffer_format(&text, "%s%s", text.length ? ", " : "", quota->limits[i]->note);
     owned(free) char *used = buffer_text(&text), *name = quota_name_text(quota);
     page_format(command, is_first ? "quota" : "", "%s %s: %s", kind_name(quota), name,
                 *used ? used : "no limit on systems, time or cost");

@@ -126,6 +126,23 @@ static void cell_of_storage(struct table *table, const Wafer__Quota *quota)
                    quota->storage_bytes ? units_bytes(quota->storage_bytes).text : NULL);
 }
 
+static void print_defaults(const struct command *command, const Wafer__Quota *quota, const char *name)
+{
+    owned(buffer_done) struct buffer qos = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < quota->n_qos_default; i++)
+        buffer_format(&qos, "%s%s", i ? ", or else " : "", quota->qos_default[i]);
+    if (qos.length)
+        output_line(command, "%s %s: the default QOS is %.*s", kind_name(quota), name,
+                    (int)qos.length, buffer_data(&qos));
+    if (quota->has_cpus_default)
+        output_line(command, "%s %s: the default number of CPUs per task is %u", kind_name(quota),
+                    name, quota->cpus_default);
+    if (quota->has_memory_default_bytes)
+        output_line(command, "%s %s: the default memory per node is %s", kind_name(quota), name,
+                    units_bytes(quota->memory_default_bytes).text);
+}
+
 static void print_notes(const struct command *command, const Wafer__Quota *quota)
 {
     owned(buffer_done) struct buffer pools = BUFFER_EMPTY;
@@ -161,6 +178,10 @@ static void print_notes(const struct command *command, const Wafer__Quota *quota
     if (quota->system_renewal)
         output_line(command, "%s %s: HOURS returns to 0 on %s", kind_name(quota), name,
                     quota->system_renewal);
+    for (size_t i = 0; i < quota->n_limits; i++)
+        if (quota->limits[i]->note)
+            output_line(command, "%s %s: %s", kind_name(quota), name, quota->limits[i]->note);
+    print_defaults(command, quota, name);
     if (quota->by_hand)
         output_line(command, "%s %s: overridden; 'wafer quota set %s:%s --reset' ends that",
                     kind_name(quota), name, kind_name(quota), name);

@@ -77,6 +77,8 @@ static void print_owner(const struct command *command, const Wafer__Job *job)
         priority_format(job->priority, priority);
         add_part(&value, "priority %s", priority);
     }
+    if (job->qos)
+        add_part(&value, "QOS %s", job->qos);
     owned(free) char *label = classification_text(job->class_, job->categories, job->n_categories);
     if (job->has_class_ && (job->class_ != WAFER__LABEL__LEVEL__internal || job->n_categories))
         add_part(&value, "class %s", label);

@@ -11,6 +11,7 @@ libconfig_a_SOURCES = \
   daemon/controller/config/policy_names.c daemon/controller/config/policy_names.h \
   daemon/controller/config/recovery_file.c daemon/controller/config/recovery_file.h \
   daemon/controller/config/roles.c daemon/controller/config/roles.h \
+  daemon/controller/config/quota_file.c daemon/controller/config/quota_file.h \
   daemon/controller/config/scheduling_file.c daemon/controller/config/scheduling_file.h \
   daemon/controller/config/settings.c daemon/controller/config/settings.h \
   daemon/controller/config/standby_settings.c daemon/controller/config/standby_settings.h \

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "config/data_files.h"
 #include "config/fallback_file.h"
+#include "config/quota_file.h"
 #include "config/recovery_file.h"
 #include "config/roles.h"
 #include "config/scheduling_file.h"
@@ -71,7 +72,7 @@ static void warn_of_avoidable_quota(const struct settings *settings, struct find
 
     for (size_t i = 0; role && i < settings->scheduling->n_quotas; i++) {
         const Wafer__QuotaRule *rule = settings->scheduling->quotas[i];
-        if (!rule->project &&
+        if (!rule->project && !(rule->only && rule->only->n_projects) &&
             !(rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
             continue;
         owned(free) char *field = text_format("quotas[%zu]", i);
@@ -93,8 +94,8 @@ static void read_scheduling(struct settings *settings, struct findings *findings
     settings->schedule = scheduling_file_rules(settings->scheduling);
     settings->preempt = scheduling_file_preempt(settings->scheduling);
     if (settings->pool_count)
-        scheduling_file_quotas(findings, settings->scheduling, settings->pools,
-                               settings->pool_count, &settings->quotas);
+        quota_file_read(findings, settings->scheduling, settings->pools, settings->pool_count,
+                        &settings->quotas);
 }
 
 static void free_scheduling(struct settings *settings)

@@ -18,10 +18,4 @@ struct preempt_rules scheduling_file_preempt(const Wafer__Scheduling *file);
 struct score_rules scheduling_file_scores(const Wafer__Scheduling *file);
 struct score_share *scheduling_file_shares(const Wafer__Scheduling *file, size_t *ret_count);
 
-/* Names of users become numbers here; those of queues must be of `pools`, unless that is NULL.
- * What is wrong is in the findings. The caller frees ret->items; the names in them are the file's. */
-void scheduling_file_quotas(struct findings *findings, const Wafer__Scheduling *file,
-                            const struct core_pool *pools, size_t pool_count,
-                            struct quota_rules *ret);
-
 #endif

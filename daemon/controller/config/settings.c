@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <pwd.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -125,13 +126,41 @@ static Wafer__Platform *read_platform(const char *dir, const char *name, const c
     return platform;
 }
 
+/* price_micro becomes the price of a job that has one system and requests nothing else. */
 static void set_pool_price(const struct settings *settings, struct core_pool *pool,
-                           const Wafer__Money *price, struct buffer *errors)
+                           const Wafer__Price *price, struct buffer *errors)
 {
-    if (strcmp(price->currency, pool->currency) != 0 || price->micro < 0)
-        buffer_format(errors, "%s: pool %s: price_per_hour must be 0 or more, in %s like its platform\n",
-                      settings->path, pool->name, pool->currency);
-    pool->price_micro = price->micro;
+    const Wafer__Platform *figures = pool->figures;
+    bool is_gpu = figures && figures->target == WAFER__PLATFORM__TARGET__gpu;
+    uint32_t devices = is_gpu ? figures->hardware ? figures->hardware->devices : 1 : 0;
+    const struct {
+        enum resource resource;
+        const Wafer__Money *money;
+        int64_t of_one_system;
+    } rows[] = {
+        { RESOURCE_SYSTEMS, price->systems, 1 },
+        { RESOURCE_NODES, price->nodes, 1 },
+        { RESOURCE_GPUS, price->gpus, pool->gpus ?: devices },
+        { RESOURCE_CPUS, price->cpus, figures && figures->target == WAFER__PLATFORM__TARGET__cpu },
+        { RESOURCE_MEMORY, price->memory, 0 },
+    };
+
+    pool->price_micro = 0;
+    for (size_t i = 0; i < ELEMENTS(rows); i++) {
+        const Wafer__Money *money = rows[i].money;
+        int64_t micro;
+        if (!money)
+            continue;
+        if (strcmp(money->currency, pool->currency) != 0 || money->micro < 0 ||
+            ckd_mul(&micro, money->micro, rows[i].of_one_system)) {
+            buffer_format(errors, "%s: pool %s: price_per_hour must be 0 or more, in %s like its platform\n",
+                          settings->path, pool->name, pool->currency);
+            return;
+        }
+        pool->prices[rows[i].resource] = money->micro;
+        pool->has_prices |= rows[i].resource != RESOURCE_SYSTEMS;
+        pool->price_micro = micro > pool->price_micro ? micro : pool->price_micro;
+    }
 }
 
 static void add_pool(struct settings *settings, const char *name, const char *platform_name,
@@ -639,7 +668,7 @@ static void change_pool(Wafer__Site *site, const struct options_pool *change, st
         MESSAGE_APPEND(site, pools, message_create(&wafer__pool__descriptor));
         site->pools[i]->name = text_copy(change->name);
     } else if (strcmp(site->pools[i]->platform, platform) != 0) {
-        wafer__money__free_unpacked(TAKE(site->pools[i]->price_per_hour), NULL);
+        wafer__price__free_unpacked(TAKE(site->pools[i]->price_per_hour), NULL);
         UNSET(site->pools[i], per_gpu);
     }
     free(site->pools[i]->platform);
@@ -732,8 +761,10 @@ int settings_change_platform(struct settings *settings, struct core_pool *pool,
     for (size_t i = 0; i < settings->pool_count; i++) /* pools of CPUs borrow it too */
         if (settings->pools[i].currency == old->price_per_hour->currency)
             settings->pools[i].currency = changed->price_per_hour->currency;
-    if (assignments_set_key(assignments, "price_per_hour"))
+    if (assignments_set_key(assignments, "price_per_hour")) {
         pool->price_micro = changed->price_per_hour->micro;
+        pool->has_prices = false;
+    }
     pool->mtbf_us = changed->faults->mtbf->us;
     pool->figures = *place = changed;
     wafer__platform__free_unpacked(old, NULL);

@@ -84,6 +84,10 @@ struct core *core_new(const struct core_config *config)
         pool->platform = text_copy(config->pools[i].platform);
         pool->currency = text_copy(config->pools[i].currency);
         pool->price_micro = config->pools[i].price_micro;
+        if (config->pools[i].has_prices)
+            memcpy(pool->prices, config->pools[i].prices, sizeof(pool->prices));
+        else
+            pool->prices[RESOURCE_SYSTEMS] = pool->price_micro;
         pool->is_slurm = pool->has_own_queue = config->pools[i].is_slurm;
         pool->is_native = config->pools[i].is_native;
         pool->sets_lost_contact = config->pools[i].sets_lost_contact;
@@ -109,7 +113,7 @@ struct core *core_new(const struct core_config *config)
         pool->shelved = &pool->parked;
         list_init(&pool->dormant);
         list_init(&pool->stranded);
-        quota_init(&pool->quota, QUOTA_QUEUE, pool->name);
+        quota_owner_init(&pool->owner, QUOTA_QUEUE, pool->name);
     }
     return core;
 }
@@ -216,8 +220,8 @@ struct core *core_free(struct core *core)
     accounts_free(core);
     free_shares(core);
     map_done(&core->arrays);
-    map_done(&core->user_quotas);
-    map_done(&core->project_quotas);
+    map_done(&core->owners[QUOTA_USER]);
+    map_done(&core->owners[QUOTA_PROJECT]);
     map_done(&core->lost);
     map_done(&core->advances);
     map_done(&core->dependents);

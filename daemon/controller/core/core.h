@@ -59,6 +59,8 @@ struct core_pool {
     bool on_request;                /* see Pool.on_request */
     uint32_t *users;                /* the only owners whose jobs run here; NULL: all */
     size_t user_count;
+    bool has_prices;           /* jobs are charged by `prices`, and price_micro only estimates that */
+    int64_t prices[RESOURCES]; /* of one unit and hour, with memory in GiB */
 };
 
 struct core_webhook {

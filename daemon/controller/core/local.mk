@@ -168,6 +168,13 @@ libcore_a_SOURCES = \
   daemon/controller/core/usage/idle_gpus.c daemon/controller/core/usage/idle_gpus.h \
   daemon/controller/core/usage/meters.c daemon/controller/core/usage/meters.h \
   daemon/controller/core/usage/qos.c daemon/controller/core/usage/qos.h \
+  daemon/controller/core/explain/quota_view.c daemon/controller/core/explain/quota_view.h \
+  daemon/controller/core/usage/demand.c daemon/controller/core/usage/demand.h \
+  daemon/controller/core/usage/job_class.c daemon/controller/core/usage/job_class.h \
+  daemon/controller/core/usage/limit.c daemon/controller/core/usage/limit.h \
+  daemon/controller/core/usage/quota_owners.c daemon/controller/core/usage/quota_owners.h \
+  daemon/controller/core/usage/quota_scopes.c daemon/controller/core/usage/quota_scopes.h \
+  daemon/controller/core/usage/rule_keys.c daemon/controller/core/usage/rule_keys.h \
   daemon/controller/core/usage/quota_moves.c daemon/controller/core/usage/quota_moves.h \
   daemon/controller/core/usage/quota_rules.c daemon/controller/core/usage/quota_rules.h \
   daemon/controller/core/usage/quotas.c daemon/controller/core/usage/quotas.h \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/list.h"
@@ -14,10 +15,10 @@
 
 /* What one user, project or queue uses under one rule. */
 struct use {
-    const struct quota_limits *limits;
-    uint32_t systems_max;
-    uint64_t pending, running, systems;
-    uint64_t round, admitted, admitted_systems; /* the last two are of that round */
+    int64_t systems_max, running_max;
+    int64_t pending, running, systems;
+    uint64_t round;
+    int64_t admitted, admitted_systems; /* in that round */
 };
 
 struct member {
@@ -110,6 +111,44 @@ void classes_number_users(Wafer__Scheduling *file, const struct trace *trace)
     }
 }
 
+/* ---- rules ---- */
+
+/* A replay knows only a job's systems, time limit and priority, and keeps no usage. A trace has no
+ * arrays, grace periods or stored data, so limits on those have no effect. */
+static bool can_apply(const struct limit *limit)
+{
+    if (limit->resource == RESOURCE_SYSTEMS)
+        return limit->measure == MEASURE_HELD || limit->measure == MEASURE_EACH;
+    if (limit->resource == RESOURCE_JOBS)
+        return limit->measure == MEASURE_HELD || limit->measure >= MEASURE_ACTIVE;
+    return limit->resource >= RESOURCES || limit->most == NO_LIMIT;
+}
+
+void classes_check_rules(const struct class_rules *rules, struct findings *findings)
+{
+    for (size_t i = 0; i < rules->policy.count; i++) {
+        const struct quota_rule *rule = &rules->policy.rules[i];
+        owned(free) char *field = text_format("quotas[%zu]", i);
+        owned(buffer_done) struct buffer keys = BUFFER_EMPTY;
+        if (!names_allow(&rule->only.pools, rules->pool) ||
+            (rule->kind == QUOTA_QUEUE && rule->name && strcmp(rule->name, rules->pool) != 0))
+            continue;
+        if (rule->only.qos.count)
+            buffer_append_text(&keys, ", only.qos");
+        if (rule->defaults.qos.count)
+            buffer_append_text(&keys, ", default.qos");
+        rule_foreach_limit(rule, limit) if (!can_apply(limit) &&
+                                            rule_limit_has_pool(rule, limit, rules->pool))
+            buffer_format(&keys, ", %s.%s", measure_key(limit->measure),
+                          resource_key(limit->resource));
+        if (keys.length)
+            findings_add(
+                findings, field,
+                "a replay cannot apply %.*s; use 'wafer simulate --trace FILE', or omit --quotas",
+                (int)keys.length - 2, (const char *)buffer_data(&keys) + 2);
+    }
+}
+
 /* ---- submission ---- */
 
 struct classes *classes_new(const struct class_rules *rules, const struct trace *trace)
@@ -145,82 +184,103 @@ static uint32_t party_of(const struct trace_job *job, enum quota_kind kind)
     return kind == QUOTA_USER ? job->user : kind == QUOTA_PROJECT ? job->project : 1;
 }
 
-static size_t select_rules(const struct classes *classes, const struct trace_job *job,
-                           uint32_t priority, const struct quota_rule *ret[static JOB_RULES_MAX])
+/* The caller frees the list. */
+static const struct quota_rule **select_rules(const struct classes *classes,
+                                              const struct trace_job *job, uint32_t priority,
+                                              size_t *ret_count)
 {
     const char *pool = classes->rules->pool;
     char room[TRACE_NUMBER_SIZE];
-    const char *names[] = { [QUOTA_PROJECT] =
-                                trace_name(classes->trace->labels, job->project, room),
-                            [QUOTA_QUEUE] = pool };
-    size_t count = 0;
+    const char *project =
+        job->project ? trace_name(classes->trace->labels, job->project, room) : NULL;
+    const char *names[] = { [QUOTA_PROJECT] = project, [QUOTA_QUEUE] = pool };
+    const struct quota_rule **rules = NULL;
+    size_t count = 0, capacity = 0;
 
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
         if (!party_of(job, kind))
             continue;
         struct quota_walk walk =
             quota_policy_walk(&classes->rules->policy, kind, job->user, names[kind]);
-        if (walk.plain)
-            ret[count++] = walk.plain;
-        for (const struct quota_rule *rule; (rule = quota_walk_select(&walk, pool, priority));)
-            ret[count++] = rule;
+        for (const struct quota_rule *rule = walk.plain;
+             rule ||
+             (rule = quota_walk_select(&walk, pool, project, (struct job_class){ priority, NULL }));
+             rule = NULL) {
+            ARRAY_RESERVE(rules, count, capacity);
+            rules[count++] = rule;
+        }
     }
-    return count;
+    *ret_count = count;
+    return rules;
 }
 
 static uint32_t priority_of(const struct classes *classes, const struct trace_job *job)
 {
     uint32_t named = class_names_priority(classes->rules->names, classes->trace, job);
     struct quota_defaults defaults = QUOTA_DEFAULTS_NONE;
-    const struct quota_rule *rules[JOB_RULES_MAX];
+    size_t count;
 
     if (named)
         return named;
-    for (size_t i = 0, count = select_rules(classes, job, PRIORITY_DEFAULT, rules); i < count; i++)
-        quota_defaults_add(&defaults, rules[i]->kind, &rules[i]->limits);
-    return defaults.priority;
+    owned(free) const struct quota_rule **rules =
+        select_rules(classes, job, PRIORITY_DEFAULT, &count);
+    for (size_t i = 0; i < count; i++)
+        quota_defaults_add(&defaults, rules[i]);
+    return quota_defaults_priority(&defaults, 0);
 }
 
 static struct use *use_of(struct classes *classes, const struct quota_rule *rule,
                           const struct trace_job *job)
 {
-    uint64_t key = (uint64_t)rule->limits.rule << 32 | party_of(job, rule->kind);
+    uint64_t key = (uint64_t)rule->index << 32 | party_of(job, rule->kind);
     struct use *use = map_get(&classes->uses, key);
 
     if (!use) {
         use = NEW(struct use);
-        use->limits = &rule->limits;
-        use->systems_max = quota_counts_pool(use->limits, classes->rules->pool)
-                               ? use->limits->systems
-                               : QUOTA_UNLIMITED;
+        use->running_max = rule_limit(rule, MEASURE_HELD, RESOURCE_JOBS).most;
+        use->systems_max = names_allow(&rule->pools, classes->rules->pool)
+                               ? rule_limit(rule, MEASURE_HELD, RESOURCE_SYSTEMS).most
+                               : NO_LIMIT;
         map_put(&classes->uses, key, use);
     }
     return use;
+}
+
+/* What the limit would count with the job. Negative: it does not apply. */
+static int64_t amount_of(const struct use *use, const struct limit *limit,
+                         const struct trace_job *job, uint32_t priority)
+{
+    switch (limit->resource) {
+    case RESOURCE_SYSTEMS: return job->systems;
+    case RESOURCE_TIME: return job->request_s * SECOND_US;
+    case RESOURCE_PRIORITY: return priority;
+    case RESOURCE_JOBS:
+        return 1 + (limit->measure >= MEASURE_ACTIVE ? use->pending : 0) +
+               (limit->measure == MEASURE_ACTIVE ? use->running : 0);
+    default: return -1;
+    }
 }
 
 bool classes_submit(struct classes *classes, size_t job)
 {
     const struct trace_job *asked = &classes->trace->jobs[job];
     struct member *member = &classes->members[job];
-    const struct quota_rule *rules[JOB_RULES_MAX];
+    size_t count;
 
     member->priority = priority_of(classes, asked);
-    size_t count = select_rules(classes, asked, member->priority, rules);
+    owned(free) const struct quota_rule **rules =
+        select_rules(classes, asked, member->priority, &count);
     member->uses = memory_new((count + 1) * sizeof(struct use *));
     for (size_t i = 0; i < count; i++) {
         const struct use *use = member->uses[i] = use_of(classes, rules[i], asked);
-        const struct quota_limits *limits = use->limits;
-        bool may_run = limits->running && asked->systems <= use->systems_max;
-        bool meets_terms = asked->request_s <= limits->limit_max_us / SECOND_US &&
-                           asked->request_s >= limits->limit_min_us / SECOND_US &&
-                           quota_allows_size(limits, asked->systems) &&
-                           member->priority >= limits->priority_max;
-        bool has_room =
-            use->pending < limits->pending && use->pending + use->running < limits->submitted;
-        if (!may_run || !meets_terms || !has_room)
-            return false;
-        member->is_limited |=
-            use->systems_max != QUOTA_UNLIMITED || limits->running != QUOTA_UNLIMITED;
+        rule_foreach_limit(rules[i], limit)
+        {
+            int64_t amount = amount_of(use, limit, asked, member->priority);
+            if (amount >= 0 && rule_limit_has_pool(rules[i], limit, classes->rules->pool) &&
+                (amount < limit->least || amount > limit->most))
+                return false;
+        }
+        member->is_limited |= use->systems_max != NO_LIMIT || use->running_max != NO_LIMIT;
     }
     return true;
 }
@@ -286,7 +346,7 @@ static bool take_shares(const struct member *member, uint64_t round)
         if (use->round != round)
             use->admitted = use->admitted_systems = 0;
         use->round = round;
-        if (use->running + use->admitted >= use->limits->running ||
+        if (use->running + use->admitted >= use->running_max ||
             use->systems + use->admitted_systems + systems > use->systems_max)
             return false;
     }

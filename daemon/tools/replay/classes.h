@@ -7,6 +7,7 @@
 #define WAFERD_REPLAY_CLASSES_H
 
 #include "base/diag.h"
+#include "config/findings.h"
 #include "core/core.h"
 
 struct trace;
@@ -41,6 +42,9 @@ struct class_rules {
     struct quota_policy policy;
     const char *pool; /* the pool of all jobs */
 };
+
+/* Add an error for each rule of the pool that a replay cannot apply. */
+void classes_check_rules(const struct class_rules *rules, struct findings *findings);
 
 struct classes *classes_new(const struct class_rules *rules, const struct trace *trace);
 void classes_free(struct classes *classes);

@@ -35,17 +35,15 @@ static bool uses_scores(const Wafer__Scheduling *file, const struct options *opt
 char *ignored_keys_text(const Wafer__Scheduling *file, const struct options *options)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-    bool hours = false, budget = false, storage = false, array = false, grace = false;
+    bool storage = false, array = false, grace = false;
     bool default_limit = false, project_shares = false, has_scores = uses_scores(file, options);
 
     for (size_t i = 0; i < file->n_quotas; i++) {
         const Wafer__QuotaRule *rule = file->quotas[i];
-        hours |= rule->system_hours != NULL;
-        budget |= rule->budget != NULL;
-        default_limit |= rule->default_limit != NULL;
-        grace |= rule->max_grace != NULL;
+        default_limit |= rule->default_limit || (rule->default_ && rule->default_->time);
+        grace |= rule->max_grace || (rule->each && rule->each->grace);
         storage |= rule->storage != NULL;
-        array |= rule->has_array != 0;
+        array |= rule->has_array || (rule->each && rule->each->tasks);
     }
     for (size_t i = 0; i < file->n_shares; i++)
         project_shares |= file->shares[i]->project != NULL;
@@ -61,8 +59,6 @@ char *ignored_keys_text(const Wafer__Scheduling *file, const struct options *opt
     const struct key of_simulation[] = {
         { "preempt", file->preempt != NULL },
         { "shares that name a project", project_shares },
-        { "system_hours", hours },
-        { "budget", budget },
         { "default_limit", default_limit },
         { "max_grace", grace },
     };

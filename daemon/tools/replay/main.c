@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "config/quota_file.h"
 #include "config/scheduling_file.h"
 #include "io/clock.h"
 #include "model/message.h"
@@ -378,8 +379,9 @@ static int read_classes(const struct options *options, const struct trace *trace
     struct findings findings = { .file = path, .lines = &lines };
     struct quota_rules rules;
     classes_number_users(policies->file, trace);
-    scheduling_file_quotas(&findings, policies->file, NULL, 0, &rules);
+    quota_file_read(&findings, policies->file, NULL, 0, &rules);
     quota_policy_init(&policies->classes.policy, &rules);
+    classes_check_rules(&policies->classes, &findings);
     warn_of_unknown_party(&rules, trace, QUOTA_USER);
     warn_of_unknown_party(&rules, trace, QUOTA_PROJECT);
     free((void *)rules.items);

@@ -396,6 +396,7 @@ static int set_price(struct alternative *alternative, const char *text, struct b
         if (refuse_both(alternative, i, "--price", "price_per_hour", errors))
             return EX_USAGE;
         alternative->details[i].terms->price_micro = micro;
+        alternative->details[i].terms->has_prices = false;
     }
     return 0;
 }

@@ -198,8 +198,8 @@ uint32_t trace_input_priority(const struct trace_input *input, const Wafer__Sche
         return priority;
     const char *name = input->trace.labels[job->qos - 1];
     for (size_t n = 0; policy && n < policy->n_qos; n++)
-        if (strcasecmp(policy->qos[n]->key, name) == 0 &&
-            priority_parse(policy->qos[n]->value, &priority, NULL) == 0)
+        if (strcasecmp(policy->qos[n]->name, name) == 0 &&
+            priority_parse(policy->qos[n]->priority, &priority, NULL) == 0)
             return priority;
     bool is_level = name[0] == 'p' && name[1] >= '0' && name[1] < '0' + PRIORITY_LEVELS && !name[2];
     return is_level ? priority_of_level((unsigned)(name[1] - '0')) : 0;

@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "policy.pb-c.h"
 #include "value.pb-c.h"
 
 static void path_append(const struct path *path, struct buffer *buffer)
@@ -100,4 +101,9 @@ bool field_is_pairs(const ProtobufCFieldDescriptor *field)
 {
     return field->label == PROTOBUF_C_LABEL_REPEATED && field->type == PROTOBUF_C_TYPE_MESSAGE &&
            field->descriptor == &wafer__key_value__descriptor;
+}
+
+bool field_is_by_name(const ProtobufCFieldDescriptor *field)
+{
+    return field->descriptor == &wafer__qos__descriptor;
 }

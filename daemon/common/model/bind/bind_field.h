@@ -34,5 +34,8 @@ const void *field_element(const ProtobufCMessage *message, const ProtobufCFieldD
 void *field_slot(ProtobufCMessage *message, const ProtobufCFieldDescriptor *field);
 
 bool field_is_pairs(const ProtobufCFieldDescriptor *field); /* repeated KeyValue: a mapping */
+/* Whether a file may write the list as a mapping. The key is the first field of each element, and a
+ * single value is the second. */
+bool field_is_by_name(const ProtobufCFieldDescriptor *field);
 
 #endif

@@ -118,6 +118,8 @@ static json_t *property(struct schema *schema, const ProtobufCFieldDescriptor *f
 {
     if (field_is_pairs(field))
         return json_pack("{s:s, s:o}", "type", "object", "additionalProperties", text(schema));
+    if (field_is_by_name(field) && schema->kind == BIND_SCHEMA_FILE)
+        return json_pack("{s:[ss], s:o}", "type", "object", "array", "items", value(schema, field));
     if (field->label == PROTOBUF_C_LABEL_REPEATED)
         return json_pack("{s:s, s:o}", "type", "array", "items", value(schema, field));
     json_t *json = value(schema, field);

@@ -20,7 +20,7 @@ static const struct {
     { "JobSpec", "project", "account namespace" },
     { "JobSpec", "name", "job_name metadata" },
     { "JobSpec", "after", "dependency dependencies depends_on" },
-    { "JobSpec", "priority", "qos priorityClassName" },
+    { "JobSpec", "priority", "priorityClassName" },
     { "JobSpec", "title", "comment description" },
     { "JobSpec", "systems.memory", "mem" },
     { "JobSpec", "retry.max", "retries backoffLimit" },
@@ -55,9 +55,28 @@ static const struct {
     { "QuotaRule", "submitted", "max_submit max_submit_jobs" },
     { "QuotaRule", "default_limit", "default_time" },
     { "QuotaRule", "running", "max_jobs max_running jobs" },
-    { "QuotaRule", "only.priorities", "priority priorities qos" },
+    { "QuotaRule", "only.priorities", "priority priorities" },
+    { "QuotaRule", "only.qos", "qos" },
+    { "QuotaRule", "held", "max_tres grp_tres max_tres_per_user" },
+    { "QuotaRule", "each", "max_tres_per_job min_tres" },
+    { "QuotaRule", "each_hours", "max_tres_mins" },
+    { "QuotaRule", "held_hours", "grp_tres_run_mins" },
+    { "QuotaRule", "used", "grp_tres_mins" },
+    { "QuotaRule", "default", "defaults" },
+    { "Amounts", "memory", "mem" },
+    { "Amounts", "cost", "billing" },
+    { "JobAmounts", "memory", "mem" },
+    { "JobAmounts", "time", "limit walltime max_wall" },
+    { "JobAmounts", "tasks", "array" },
+    { "UsedAmounts", "memory", "mem" },
+    { "UsedAmounts", "cost", "billing" },
+    { "JobDefaults", "memory", "mem" },
+    { "JobDefaults", "time", "limit walltime" },
+    { "Price", "memory", "mem" },
+    { "Qos", "factor", "usage_factor" },
+    { "QuotaSelector", "projects", "account accounts" },
     { "QuotaSelector", "pools", "pool queue queues partition partitions" },
-    { "QuotaSelector", "priorities", "priority qos" },
+    { "QuotaSelector", "priorities", "priority" },
 };
 
 /* The key that a single value stands for: `systems: 2` is `systems: {count: 2}`. */
@@ -189,6 +208,32 @@ static void normalise_header(struct node *item)
             set_text(item, values[i]);
 }
 
+/* Turn `{a: p1, b: {priority: p2}}` into `[{name: a, priority: p1}, {name: b, priority: p2}]`. */
+static void list_by_name(const ProtobufCMessageDescriptor *type, struct node *mapping)
+{
+    size_t count = 0;
+
+    mapping->kind = NODE_SEQUENCE;
+    for (size_t i = 0; i < mapping->count; i++) {
+        struct node *item = mapping->items[i];
+        if (node_is_null(item)) {
+            node_free(item);
+            continue;
+        }
+        mapping->items[count++] = item;
+        if (item->kind == NODE_SCALAR)
+            wrap(item, type->fields[1].name);
+        if (item->kind != NODE_MAPPING)
+            continue;
+        struct node *name = node_new(NODE_SCALAR, item->key_at);
+        name->key = text_copy(type->fields[0].name);
+        name->quoted = true;
+        set_text(name, item->key);
+        node_add(item, name);
+    }
+    mapping->count = count;
+}
+
 /* The field that `item` sets. A second spelling of a key stays unknown, so it is reported. */
 static const ProtobufCFieldDescriptor *normalise_key(const ProtobufCMessageDescriptor *type,
                                                      const struct node *mapping, struct node *item)
@@ -220,6 +265,8 @@ void spelling_normalise(const ProtobufCMessageDescriptor *type, struct node *nod
             continue;
         if (item->kind == NODE_SCALAR && strlen(item->text) == item->length)
             normalise_scalar(field, item, errors);
+        if (item->kind == NODE_MAPPING && field_is_by_name(field))
+            list_by_name(field->descriptor, item);
         if (protobuf_c_message_descriptor_get_field_by_name(type, "apiVersion"))
             normalise_header(item);
         if (field->type == PROTOBUF_C_TYPE_MESSAGE && !field_is_pairs(field))

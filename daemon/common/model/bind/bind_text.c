@@ -19,6 +19,7 @@
 #include "model/limits.h"
 #include "model/bind/priority.h"
 #include "model/relative_time.h"
+#include "site.pb-c.h"
 #include "value.pb-c.h"
 
 static int parse_duration(const char *text, ProtobufCMessage *ret, struct diag *diag)
@@ -281,6 +282,23 @@ static bool format_http(const ProtobufCMessage *message, struct buffer *ret)
     return false;
 }
 
+static int parse_price(const char *text, ProtobufCMessage *ret, struct diag *diag)
+{
+    Wafer__Price *price = (Wafer__Price *)ret;
+
+    price->systems = NEW(Wafer__Money);
+    wafer__money__init(price->systems);
+    return parse_money(text, &price->systems->base, diag);
+}
+
+static bool format_price(const ProtobufCMessage *message, struct buffer *ret)
+{
+    const Wafer__Price *price = (const Wafer__Price *)message;
+
+    return price->systems && !price->nodes && !price->gpus && !price->cpus && !price->memory &&
+           format_money(&price->systems->base, ret);
+}
+
 static const struct bind_text texts[] = {
     { &wafer__duration__descriptor, "a duration like 90m", .parse = parse_duration,
       .format = format_duration },
@@ -306,6 +324,8 @@ static const struct bind_text texts[] = {
       .parse = parse_cadence, .format = format_cadence },
     { &wafer__http_settings__descriptor, "ADDRESS:PORT, or {listen, ...}", .or_mapping = true,
       .parse = parse_http, .format = format_http },
+    { &wafer__price__descriptor, "an amount like 900.00 EUR, or {gpus, cpus, memory}",
+      .or_mapping = true, .parse = parse_price, .format = format_price },
 };
 
 const struct bind_text *bind_text_find(const ProtobufCMessageDescriptor *type)

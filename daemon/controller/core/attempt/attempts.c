@@ -136,12 +136,7 @@ static void grant(struct core *core, struct job *job, struct system *const *syst
     if (forfeit_us)
         SET(&used, renewed_run_us, used.renewed_run_us - forfeit_us);
     used.has_slurm_requeues = (used.slurm_requeues = requeues) > 0;
-    int64_t weight_micro = capacity_weight_micro(core, job, systems[0]->host);
-    SET(&used, price_micro,
-        (int64_t)((__int128)job_pool(core, job)->price_micro * weight_micro / WEIGHT_ONE));
-    UNSET(&used, weight_micro);
-    if (weight_micro != WEIGHT_ONE)
-        SET(&used, weight_micro, weight_micro);
+    demand_grant(core, job, systems[0], (uint32_t)count, &used);
     used.progress = NULL;
     UNSET(&used, held_us);
     UNSET(&used, warnings);
@@ -212,6 +207,7 @@ static void grant(struct core *core, struct job *job, struct system *const *syst
     job = core_job(core, id);
     struct progress *progress = job_progress_change(job);
     *progress = (struct progress){ .job = job,
+                                   .unsettled = progress->unsettled,
                                    .step = step,
                                    .listed = progress->listed,
                                    .slow_left = progress->slow_left,
@@ -416,13 +412,9 @@ void attempt_suspended(struct core *core, struct job *job, bool suspended, const
 
 int64_t job_allowed_grace_us(const struct job *job, int64_t grace_us)
 {
-    if (!job->account)
-        return grace_us;
-    job_foreach_quota (job, quota) {
-        if (quota->limits.grace_max_us < grace_us)
-            grace_us = quota->limits.grace_max_us;
-    }
-    return grace_us;
+    int64_t most_us = job->account ? job_quotas(job)->grace_max_us : NO_LIMIT;
+
+    return most_us < grace_us ? most_us : grace_us;
 }
 
 int64_t job_grace_us(const struct job *job)

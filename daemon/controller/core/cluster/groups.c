@@ -173,20 +173,20 @@ void group_each(const struct group *group, group_fn holds, void *userdata)
             struct claim *claim = system->claim;
             if (round == 0) {
                 if (job)
-                    job->in_group++;
+                    job_progress_change(job)->in_group++;
                 if (claim)
                     claim->in_group++;
                 continue;
             }
-            if (job && job->in_group)
-                holds(userdata, job, job->in_group, held_until_us(job));
+            if (job && job_progress(job)->in_group)
+                holds(userdata, job, job_progress(job)->in_group, held_until_us(job));
             for (size_t i = 0; job && i < system->sharer_count; i++)
                 if (system->sharers[i] != job)
                     holds(userdata, system->sharers[i], 1, held_until_us(system->sharers[i]));
             if (claim && claim->in_group)
                 holds(userdata, claim->job, claim->in_group, claim->job->entry.end_us);
             if (job)
-                job->in_group = 0;
+                job_progress_change(job)->in_group = 0;
             if (claim)
                 claim->in_group = 0;
         }

@@ -565,7 +565,7 @@ static const struct quota *spent_quota(const struct job *job)
     bool is_parked = job->state.state == WAFER__JOB__STATE__PENDING && !job->entry.chunk;
     const struct quota *quota = is_parked ? quotas_obstacle(job) : NULL;
 
-    return quota && quota->meter.spent ? quota : NULL;
+    return quota && quota->meter.is_spent ? quota : NULL;
 }
 
 static const char *why_unknown(const struct core *core, const struct job *job,
@@ -576,8 +576,9 @@ static const char *why_unknown(const struct core *core, const struct job *job,
     if (reason_row(reason)->no_estimate)
         return reason_row(reason)->no_estimate;
     const struct quota *spent = spent_quota(job);
-    if (spent && spent->meter.spent == METER_HOURS && quota_is_allocation(&spent->limits))
-        return "when its system-hours are raised or renewed";
+    if (spent && period_is_allocation(&spent->limit->period) && !spent->limit->period.months)
+        return spent->limit->resource == RESOURCE_SYSTEMS ? "when its system-hours are raised or renewed"
+                                                          : "when its allocation is raised or renewed";
     if (!job->entry.chunk && quotas_obstacle(job))
         return "depends on how much quota earlier jobs use";
     return schedule_supply_known(core, job).healthy < job->entry.systems

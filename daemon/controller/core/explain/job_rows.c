@@ -149,6 +149,16 @@ static bool is_one_node(const struct core *core, const struct job_source *job)
            (pool->is_cpu || pool_gpus(pool) == 1);
 }
 
+/* NULL means "normal", which would be wrong if that is the name of another priority. */
+static char *qos_text(const struct core *core, const Wafer__Job *view)
+{
+    uint32_t priority = view->has_priority ? view->priority : PRIORITY_DEFAULT;
+    const char *name = view->qos ?: qos_of_priority(&core->qos, priority, NULL);
+
+    return name || !qos_find(&core->qos, "normal") ? text_copy(name)
+                                                   : text_format("p%u", priority_level(priority));
+}
+
 static Wafer__JobRow__Details *details_new(const struct core *core, const struct job_source *job,
                                            uint32_t systems)
 {
@@ -216,10 +226,7 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
     }
     if (view->has_priority)
         SET(row, priority, view->priority);
-    if (core->qos.count)
-        row->qos =
-            text_copy(qos_of_job(&core->qos, view->has_priority ? view->priority : PRIORITY_DEFAULT,
-                                 program ? program_variable(program, SCRIPT_QOS_VARIABLE) : NULL));
+    row->qos = qos_text(core, view);
     if (view->reason)
         SET(row, reason, view->reason->code);
     add_times(state, view, row);

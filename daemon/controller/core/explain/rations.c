@@ -6,7 +6,7 @@
 #include "core/explain/forecast.h"
 #include "core/attempt/storing.h"
 
-static struct ration *ration_new(struct ration **home, uint32_t much, struct ration **all)
+static struct ration *ration_new(struct ration **home, int64_t much, struct ration **all)
 {
     struct ration *ration = *home = NEW(struct ration);
 
@@ -31,13 +31,13 @@ void rations_free(struct ration *all)
 
 /* The job has so much of it already. */
 static void hold(const struct core *core, struct ration *ration, const struct job *job,
-                 uint32_t much)
+                 int64_t much)
 {
-    profile_add(&ration->free, INT64_MIN, forecast_over(core, job), -(int64_t)much);
+    profile_add(&ration->free, INT64_MIN, forecast_over(core, job), -much);
 }
 
-/* Count one system of a running job. A shared GPU counts once, until its last job ends. */
-static void hold_system(const struct core *core, struct ration *ration, const struct quota *quota,
+/* Count a running job. A shared GPU counts once, until its last job ends. */
+static void hold_running(const struct core *core, struct ration *ration, const struct quota *quota,
                         const struct job *job)
 {
     struct job *mates[LIMIT_SHARERS];
@@ -46,7 +46,7 @@ static void hold_system(const struct core *core, struct ration *ration, const st
     for (size_t i = 0, count = sharing_quota_mates(core, job, quota, mates); i < count; i++)
         if (mates[i]->state.id < job->state.id && forecast_over(core, mates[i]) > from_us)
             from_us = forecast_over(core, mates[i]);
-    profile_add(&ration->free, from_us, forecast_over(core, job), -1);
+    profile_add(&ration->free, from_us, forecast_over(core, job), -quota_need(quota, job));
 }
 
 /* NULL: as many elements may run as there are. */
@@ -66,87 +66,87 @@ static struct ration *of_array(const struct core *core, const struct job *job, s
     return ration;
 }
 
-/* NULL: there is no limit. Whom windows bar takes nothing of those who may start, and only as much
- * as may be used by all: such jobs have a ration of their own. */
-static struct ration *of_quota(const struct core *core, struct quota *quota, bool is_barred,
-                               struct ration **all)
+/* Whom windows bar takes nothing of those who may start, and only as much as may be used by all:
+ * such jobs have a ration of their own. */
+static void add_quota(const struct core *core, struct quota *quota, bool is_barred,
+                      struct ration **all)
 {
+    struct ration *ration = ration_new(&quota->rations[is_barred], quota_capacity(quota), all);
     size_t cursor = 0;
 
-    if (!quota_is_limited(quota) || quota->rations[is_barred])
-        return quota->rations[is_barred];
-    struct ration *ration = ration_new(&quota->rations[is_barred], quota_capacity(quota), all);
-    ration->counts_systems = !quota->counts_jobs;
     ration->opening = meter_opening(core, quota);
+    if (limit_is_metered(quota->limit))
+        return;
     for (struct system *system; (system = map_next(&core->systems, &cursor));)
         system_foreach_job (system, job)
-            if (quota_counts(quota, job) &&
-                (ration->counts_systems || system->state.number == job->state.systems[0]))
-                hold_system(core, ration, quota, job);
+            if (system->state.number == job->state.systems[0] && quota_counts(quota, job))
+                hold_running(core, ration, quota, job);
     list_foreach (&quota->waiting, link) {
         const struct job *waiting = CONTAINER_OF(link, struct quota_seat, link)->job;
         if (is_barred || !waiting->is_barred)
             hold(core, ration, waiting, quota_need(quota, waiting));
     }
-    return ration;
-}
-
-static void add(struct rations *rations, struct ration *ration, uint32_t much)
-{
-    if (!ration)
-        return;
-    rations->items[rations->count] = ration;
-    rations->much[rations->count++] = much;
 }
 
 void rations_of(const struct core *core, const struct job *job, struct ration **all,
                 struct rations *ret)
 {
-    ret->count = 0;
-    add(ret, of_array(core, job, all), 1);
-    job_foreach_quota (job, quota) {
-        if (quota_counts(quota, job))
-            add(ret, of_quota(core, quota, job->is_barred, all), quota_need(quota, job));
-        else if (quota_is_spent_for(quota, job))
-            add(ret, of_quota(core, quota, job->is_barred, all), 0);
-    }
+    *ret = (struct rations){ job, of_array(core, job, all) };
+    job_foreach_limiting_quota (job, quota)
+        if (!quota->rations[job->is_barred])
+            add_quota(core, quota, job->is_barred, all);
 }
 
-struct ration *rations_short(const struct rations *rations, int64_t us, int64_t *ret_enough_us)
+static bool is_short(const struct ration *ration, int64_t much, int64_t us, int64_t *ret_enough_us)
 {
-    for (size_t i = 0; i < rations->count; i++) {
-        struct ration *ration = rations->items[i];
-        const struct meter_opening *opening = &ration->opening;
-        *ret_enough_us = INT64_MAX;
-        if (opening->system_us <= 0 || opening->cost_micro <= 0)
-            return ration; /* those before it may use up what there is */
-        *ret_enough_us = profile_find(&ration->free, us > opening->us ? us : opening->us, INT64_MAX,
-                                      0, rations->much[i], INT64_MAX);
-        if (*ret_enough_us > us)
-            return ration;
+    const struct meter_opening *opening = &ration->opening;
+
+    *ret_enough_us = INT64_MAX;
+    if (opening->left <= 0)
+        return true; /* those before it may use up what there is */
+    *ret_enough_us =
+        profile_find(&ration->free, us > opening->us ? us : opening->us, INT64_MAX, 0, much, INT64_MAX);
+    return *ret_enough_us > us;
+}
+
+static struct ration *first_short(const struct rations *rations, bool shares_gpu, int64_t us,
+                                  int64_t *ret_enough_us)
+{
+    const struct job *job = rations->job;
+
+    if (rations->of_array && is_short(rations->of_array, 1, us, ret_enough_us))
+        return rations->of_array;
+    job_foreach_limiting_quota (job, quota) {
+        int64_t much = shares_gpu && limit_counts_devices(quota->limit) ? 0 : quota_need(quota, job);
+        if (is_short(quota->rations[job->is_barred], much, us, ret_enough_us))
+            return quota->rations[job->is_barred];
     }
     return NULL;
 }
 
+struct ration *rations_short(const struct rations *rations, int64_t us, int64_t *ret_enough_us)
+{
+    return first_short(rations, false, us, ret_enough_us);
+}
+
 struct ration *rations_short_to_share(const struct rations *rations, int64_t us)
 {
-    struct rations without_systems = *rations;
     int64_t enough_us;
 
-    for (size_t i = 0; i < rations->count; i++)
-        if (rations->items[i]->counts_systems)
-            without_systems.much[i] = 0;
-    return rations_short(&without_systems, us, &enough_us);
+    return first_short(rations, true, us, &enough_us);
 }
 
 void rations_take(const struct core *core, const struct rations *rations, const struct job *job,
                   int64_t from_us, int64_t systems_from_us, int64_t over_us)
 {
-    for (size_t i = 0; i < rations->count; i++) {
-        struct ration *ration = rations->items[i];
-        profile_add(&ration->free, ration->counts_systems ? systems_from_us : from_us, over_us,
-                    -(int64_t)rations->much[i]);
-        meter_opening_use(&ration->opening, job->entry.systems, job->entry.limit_us,
-                          job_pool(core, job)->price_micro);
+    if (rations->of_array)
+        profile_add(&rations->of_array->free, from_us, over_us, -1);
+    job_foreach_limiting_quota (job, quota) {
+        struct ration *ration = quota->rations[job->is_barred];
+        if (limit_is_metered(quota->limit))
+            meter_opening_use(&ration->opening, quota_rate(quota, job), job->entry.limit_us);
+        else
+            profile_add(&ration->free, limit_counts_devices(quota->limit) ? systems_from_us : from_us,
+                        over_us, -quota_need(quota, job));
     }
 }

@@ -12,8 +12,7 @@
 #include "scheduler/profile.h"
 
 struct ration {
-    struct profile free;          /* jobs or systems */
-    bool counts_systems;
+    struct profile free;          /* tasks, or amounts of a limit */
     struct meter_opening opening; /* of the window of a quota */
     struct start *first;          /* whose turn it is once there is enough; or NULL */
     struct list line;             /* start->link, of those behind him */
@@ -24,9 +23,8 @@ struct ration {
 
 /* Those that hold for one job. */
 struct rations {
-    struct ration *items[1 + JOB_QUOTAS_MAX];
-    uint32_t much[1 + JOB_QUOTAS_MAX]; /* how much the job takes of each of `items` */
-    size_t count;
+    const struct job *job;
+    struct ration *of_array; /* or NULL; its quotas have the others */
 };
 
 /* New ones are added to `all`, and are the caller's. */

@@ -129,7 +129,8 @@ static bool awaits_own_checkpoint(const struct pending *pending)
 {
     const struct job *job = pending->job;
 
-    return (job->unsettled && checkpoint_is_awaited(job)) || late_is_storing(pending->core, job) ||
+    return (job_progress(job)->unsettled && checkpoint_is_awaited(job)) ||
+           late_is_storing(pending->core, job) ||
            (job->state.origin && origin_is_awaited(pending->core, job));
 }
 
@@ -272,49 +273,37 @@ static const char *const quota_owners[] = {
 
 static bool exceeds_quota(const struct pending *pending, enum quota_kind kind)
 {
-    job_foreach_quota (pending->job, quota) {
-        bool is_spent =
-            quota_is_spent_for(quota, pending->job) && quota->meter.spent != METER_BUDGET;
-        bool is_full = quota_counts(quota, pending->job) &&
-                       quota_keeps(quota, quota->counts_jobs ? 1 : wanted(pending));
-        if (quota->kind == kind && (is_spent || is_full))
+    job_foreach_limiting_quota (pending->job, quota) {
+        bool is_spent = quota->meter.is_spent && !quota_lacks_budget(quota);
+        if (quota->scope.kind == kind &&
+            (is_spent || quota_keeps(quota, quota_need_with(quota, pending->job, wanted(pending)))))
             return true;
     }
     return false;
 }
 
-/* "2 of 4 systems, 7.90 of 100 system-hours", or NULL if it limits nothing of that kind. */
-static char *quota_use(const struct pending *pending, const struct quota *quota)
-{
-    const struct quota_limits *limits = &quota->limits;
-    bool counts = quota_counts(quota, pending->job);
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-
-    if (counts && quota_capacity(quota) != QUOTA_UNLIMITED)
-        buffer_format(&text, "%u of %u %s", quota->used, quota_capacity(quota),
-                      quota->counts_jobs ? "running jobs" : "systems");
-    if (counts && limits->system_us != INT64_MAX) {
-        owned(free) char *hours =
-            decimal_hours_text(meter_reading(pending->core, quota).system_us / SECOND_US);
-        buffer_format(&text, "%s%s of %lld system-hours", text.length ? ", " : "", hours,
-                      (long long)(limits->system_us / HOUR_US));
-    }
-    if (limits->storage_bytes) {
-        owned(free) char *stored = storage_text(pending->core, quota);
-        buffer_format(&text, "%s%s", text.length ? ", " : "", stored);
-    }
-    return text.length ? buffer_text(&text) : NULL;
-}
-
+/* "2 of 4 systems used; 7.90 of 100 system-hours used", or NULL if it limits nothing of that kind.
+ */
 static char *quota_line(const struct pending *pending, enum quota_kind kind)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    job_foreach_quota (pending->job, quota) {
-        owned(free) char *use = quota->kind == kind ? quota_use(pending, quota) : NULL;
-        if (use)
-            buffer_format(&text, "%s%s used%s", text.length ? "; " : "", use,
-                          quota_only_text(&quota->limits.only));
+    job_foreach_limiting_quota (pending->job, quota) {
+        const struct limit *limit = quota->limit;
+        if (quota->scope.kind != kind || limit->most == NO_LIMIT ||
+            limit_is(limit, MEASURE_USED, RESOURCE_COST))
+            continue;
+        owned(free) char *use =
+            limit_is(limit, MEASURE_HELD, RESOURCE_JOBS)
+                ? text_format("%lld of %lld running jobs", (long long)quota->used,
+                              (long long)limit->most)
+                : quota_use_text(pending->core, limit,
+                                 limit_is_metered(limit)
+                                     ? meter_reading(pending->core, &quota->scope, limit)
+                                     : quota->used);
+        buffer_format(&text, "%s%s %s%s", text.length ? "; " : "", use,
+                      limit->measure == MEASURE_HELD_HOURS ? "committed" : "used",
+                      quota_only_text(&quota->scope.rule->only));
     }
     if (!text.length)
         return NULL;
@@ -346,7 +335,7 @@ static char *project_quota_line(const struct pending *pending,
 static bool is_budget_spent(const struct pending *pending)
 {
     job_foreach_quota (pending->job, quota) {
-        if (quota->meter.spent == METER_BUDGET)
+        if (quota_lacks_budget(quota))
             return true;
     }
     return false;
@@ -355,11 +344,11 @@ static bool is_budget_spent(const struct pending *pending)
 static char *budget_line(const struct pending *pending, const Wafer__Explanation *explanation)
 {
     job_foreach_quota (pending->job, quota) {
-        if (quota->limits.budget_micro == INT64_MAX)
+        if (!limit_is(quota->limit, MEASURE_USED, RESOURCE_COST) || quota->limit->most == NO_LIMIT)
             continue;
-        owned(free) char *budget = meter_budget_text(pending->core, quota);
-        return text_format("%s budget%s (%s)", quota_owners[quota->kind],
-                           quota_only_text(&quota->limits.only), budget);
+        owned(free) char *budget = meter_text(pending->core, &quota->scope, quota->limit);
+        return text_format("%s budget%s (%s)", quota_owners[quota->scope.kind],
+                           quota_only_text(&quota->scope.rule->only), budget);
     }
     return NULL;
 }

@@ -52,10 +52,10 @@ static char *ahead_text(const struct core *core, const struct pool *pool, const 
  */
 static Wafer__Job__Reason quota_reason(const struct quota *quota)
 {
-    if (quota->meter.spent == METER_BUDGET)
+    if (quota_lacks_budget(quota))
         return WAFER__JOB__REASON__BudgetSpent;
-    return quota->kind == QUOTA_USER      ? WAFER__JOB__REASON__QuotaUser
-           : quota->kind == QUOTA_PROJECT ? WAFER__JOB__REASON__QuotaProject
+    return quota->scope.kind == QUOTA_USER      ? WAFER__JOB__REASON__QuotaUser
+           : quota->scope.kind == QUOTA_PROJECT ? WAFER__JOB__REASON__QuotaProject
                                           : WAFER__JOB__REASON__Resources;
 }
 
@@ -217,7 +217,7 @@ static void explain(const struct core *core, const struct job *job, const struct
         ret->needs = obstacle->needs;
         ret->detail = obstacle->detail(&pending, &ret->blocker_job);
     } else if (!job->entry.chunk && (quota = quotas_obstacle(job)) &&
-               (quota->meter.spent || !schedule_is_stranded(core, job))) {
+               (quota->meter.is_spent || !schedule_is_stranded(core, job))) {
         ret->reason = quota_reason(quota);
         ret->detail = quota_text(core, quota, job, ret->is_brief ? NULL : &ret->blocker_job);
     } else if ((ret->detail = reserved_broken_text(core, job, wanted))) {

@@ -31,6 +31,7 @@
 #include "core/fallback/chain.h"
 #include "core/fallback/waiters.h"
 #include "core/state/state.h"
+#include "core/usage/job_class.h"
 #include "core/usage/resource_use.h"
 #include "model/attempt_files.h"
 #include "model/given_up.h"
@@ -448,7 +449,8 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     SET(view, attempt, state->attempt);
     lineage_view(core, job_lineage(job), view);
     approvals_view(core, job, view);
-    SET(view, priority, job->spec->terms.priority);
+    SET(view, priority, job_priority(job));
+    view->qos = text_copy(job_class(core, job).qos);
     view->exit = NEW(Wafer__Job__Exit);
     wafer__job__exit__init(view->exit);
     if (state->outcome && state->outcome->has_first_failure)

@@ -32,11 +32,7 @@ const struct pool *fallback_open(const struct core *core, const struct job *job)
 
     if (!pool || pool == job_pool(core, job) || !pool_accepts_job(pool, job))
         return NULL;
-    const struct spec *sized = job_sized_for(job, pool->name);
-    /* An exclusive script takes only as many systems as its quotas allow. */
-    uint32_t systems = program_whole_nodes(sized->message) ? sized->terms.systems_min
-                                                           : job_systems_in(job, pool->name);
-    return quotas_accept(core, job, pool, job->spec->terms.priority, systems) ? pool : NULL;
+    return quotas_accept(core, job, pool, demand_systems_in(job, pool->name)) ? pool : NULL;
 }
 
 static const struct pool *pool_for_cause(const struct core *core, const struct job *job,

@@ -109,7 +109,7 @@ bool fallback_could_start_in(const struct core *core, const struct pool *pool,
     demand.one_host = fabric_fits_one_host(pool, job, demand.systems);
     return !pool->stopped && pool_accepts_job(pool, job) &&
            groups_hold(core, pool, &demand, GROUPS_FREE) &&
-           quotas_accept_now(core, job, pool, job->spec->terms.priority, demand.systems);
+           quotas_accept_now(core, job, pool, demand.systems);
 }
 
 bool fallback_would_leave_save(const struct core *core, const struct job *job,

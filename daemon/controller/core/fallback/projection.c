@@ -9,6 +9,7 @@
 #include "core/fallback/fallback_policy.h"
 #include "core/fallback/waiters.h"
 #include "core/placement/schedule.h"
+#include "core/usage/job_class.h"
 #include "plan/figure.h"
 #include "plan/total.h"
 
@@ -64,16 +65,22 @@ static double money_left(const struct core *core, const struct job *job)
     double left = cap_micro ? (double)(cap_micro - spent_micro) : INFINITY;
 
     job_foreach_quota (job, quota) {
-        if (quota->limits.budget_micro != INT64_MAX)
-            left = fmin(
-                left, (double)(quota->limits.budget_micro - meter_reading(core, quota).cost_micro));
+        const struct limit *limit = quota->limit;
+        if (limit_is(limit, MEASURE_USED, RESOURCE_COST) && limit->most != NO_LIMIT)
+            left = fmin(left, (double)(limit->most - meter_reading(core, &quota->scope, limit)));
     }
     return fmax(left / 1e6, 0);
 }
 
-static double cost_of(int64_t price_micro, size_t systems, double time_s)
+static double cost_of(struct demand demand, double time_s)
 {
-    return (double)price_micro / 1e6 * (double)systems * time_s / 3600;
+    return (double)demand.of[RESOURCE_COST] / 1e6 * time_s / 3600;
+}
+
+static struct demand demand_in(const struct job *job, const struct pool *pool)
+{
+    return demand_of_class(job, pool, job_class_in(pool->core, job, pool),
+                           job_systems_in(job, pool->name));
 }
 
 /* These two return why the job should move, or NULL. */
@@ -82,7 +89,7 @@ static char *judge_running(const struct core *core, const struct job *job, const
 {
     double here_s = seconds(job_progress(job)->eta_us);
     double late_s = seconds(core->now_us) + here_s - seconds(job->spec->terms.deadline_us);
-    double cost = cost_of(attempt_price(core, job), job->state.n_systems, here_s);
+    double cost = cost_of(demand_of_job(job, (uint32_t)job->state.n_systems), here_s);
 
     if (job->state.state != WAFER__JOB__STATE__RUNNING || !job_progress(job)->has_eta ||
         !retries_may_interrupt(core, job))
@@ -92,8 +99,7 @@ static char *judge_running(const struct core *core, const struct job *job, const
         return text_format("DEADLINE: the job would finish %s late", figure_seconds(late_s).text);
     *ret_cause = WAFER__CAUSE__BUDGET;
     if (watches_budget(core, job) && cost > money_left(core, job) &&
-        cost_of(other->price_micro, job_systems_in(job, other->name),
-                modelled_s(core, job, other, here_s)) < cost)
+        cost_of(demand_in(job, other), modelled_s(core, job, other, here_s)) < cost)
         return text_format("BUDGET: the remaining steps would cost %s %s, and %s is left",
                            figure_number(cost).text, other->currency,
                            figure_number(money_left(core, job)).text);
@@ -104,8 +110,9 @@ static char *judge_running(const struct core *core, const struct job *job, const
 static const struct quota *spent_only_here(const struct job *job, const struct pool *other)
 {
     job_foreach_quota (job, quota)
-        if (quota->meter.spent == METER_BUDGET &&
-            (quota->kind == QUOTA_QUEUE || !quota_only_has_pool(&quota->limits.only, other->name)))
+        if (quota_lacks_budget(quota) &&
+            (quota->scope.kind == QUOTA_QUEUE ||
+             !names_allow(&quota->scope.rule->only.pools, other->name)))
             return quota;
     return NULL;
 }
@@ -120,7 +127,7 @@ static char *judge_pending(const struct core *core, const struct job *job, const
     *ret_cause = WAFER__CAUSE__BUDGET;
     const struct quota *spent = spent_only_here(job, other);
     if (watches_budget(core, job) && spent && isfinite(modelled_s(core, job, other, 0))) {
-        owned(free) char *whose = quota_subject(spent->kind, spent->name, &spent->limits);
+        owned(free) char *whose = quota_subject(&spent->scope);
         return text_format("BUDGET: the budget of %s is spent", whose);
     }
     if (!watches_deadline(core, job))

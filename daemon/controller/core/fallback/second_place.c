@@ -8,6 +8,7 @@
 #include "core/placement/named.h"
 #include "core/placement/schedule_inside.h"
 #include "core/usage/accounts.h"
+#include "core/usage/job_class.h"
 
 /* The choice of systems depends on the demand, and the number of systems on that choice. */
 static void describe(struct core *core, struct job *copy)
@@ -36,7 +37,9 @@ struct second_place *second_place_new(struct core *core, struct job *job, const 
     if (state.launch_refusals ||
         job_is_recalled(core, job)) /* these were in the job's current pool */
         job_end_back_off(&state);
+    state.job_class = NULL;
     job_state_copy(&copy->state, &state);
+    copy->state.job_class = job_class_state(core, &state, job->spec);
     place->job = job;
     copy->spec = job->spec;
     copy->is_second_place = true;

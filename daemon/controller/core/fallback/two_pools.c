@@ -123,8 +123,7 @@ static bool accepts(const struct core *core, const struct job *job, const struct
 {
     const struct job_terms *terms = &job->spec->terms;
 
-    return pool_accepts_job(home, job) &&
-           quotas_accept(core, job, home, terms->priority, terms->systems_min);
+    return pool_accepts_job(home, job) && quotas_accept(core, job, home, terms->systems_min);
 }
 
 /* For a job that is pending, or in Slurm's queue. */
@@ -259,8 +258,8 @@ static bool is_free_to_start(const struct core *core, const struct second_place 
         return is_recalled || withdrawal_is_open(job) ||
                !gang_leader(core, job)->withdrawal_awaits_contact;
     bool may_skip_wait = awaits_relaunch(core, job) || (is_recalled && backs_off(core, job));
-    bool skips_wait =
-        job_is_in_fallback(job) && may_skip_wait && !job->unsettled && !late_is_storing(core, job);
+    bool skips_wait = job_is_in_fallback(job) && may_skip_wait && !job_progress(job)->unsettled &&
+                      !late_is_storing(core, job);
     bool waits_for_array = array_is_full(core, job) || array_limit_pauses(job);
 
     return !job->has_claim && !waits_for_array && (skips_wait || !schedule_is_put_off(core, job));
@@ -278,7 +277,7 @@ bool two_pools_is_ready(const struct core *core, const struct second_place *plac
     if (!two_pools_would_work(core, place) || schedule_bar(core, copy, pool))
         return false;
     return quotas_allow_move(copy) &&
-           quotas_accept_now(core, job, pool, job->spec->terms.priority, copy->entry.systems);
+           quotas_accept_now_as(core, job, pool, job_quotas(copy)->class, copy->entry.systems);
 }
 
 /* ---- the move ---- */

@@ -1,15 +1,16 @@
 #include "core/governance/violations.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "core/attempt/storing.h"
 #include "core/governance/clearance.h"
 #include "core/governance/parents.h"
 #include "core/governance/suspensions.h"
 #include "core/governance/users.h"
-#include "core/usage/quota_moves.h"
-#include "model/program_resources.h"
+#include "core/usage/job_class.h"
 
 static void add(struct violations *list, const struct violation *violation)
 {
@@ -135,12 +136,13 @@ static void find_lost_access(const struct core *core, const struct proposal *pro
 
 /* ---- quotas ---- */
 
-/* One quota of a proposal. */
+/* One scope of a proposal. */
 struct trial {
     const struct core *core;
     const struct proposal *proposal;
     enum pool_use use;
-    const struct quota_terms *quota;
+    const struct quota_scope *scope;
+    const struct demand *demand;
     bool is_entered;
     struct violations *list;
 };
@@ -148,26 +150,21 @@ struct trial {
 static struct quota_party party_in(const struct proposal *proposal, enum pool_use use)
 {
     return (struct quota_party){ proposal->uid, proposal->project, proposal->pools[use].pool,
-                                 proposal->priority };
+                                 proposal->pools[use].class };
 }
 
-static void add_limit(const struct trial *trial, enum rule rule, int64_t value, int64_t bound,
-                      uint64_t present)
+static struct violation *add_limit(const struct trial *trial, const struct limit *limit,
+                                   int64_t value)
 {
-    add(trial->list, &(struct violation){ rule, trial->use, *trial->quota, trial->is_entered, value,
-                                          bound, present });
-}
-
-static void at_most(const struct trial *trial, enum rule rule, int64_t value, int64_t most)
-{
-    if (value > most)
-        add_limit(trial, rule, value, most, 0);
-}
-
-static void at_least(const struct trial *trial, enum rule rule, int64_t value, int64_t least)
-{
-    if (value && value < least)
-        add_limit(trial, rule, value, least, 0);
+    add(trial->list,
+        &(struct violation){ .rule = RULE_QUOTA,
+                             .use = trial->use,
+                             .scope = *trial->scope,
+                             .limit = limit,
+                             .is_entered = trial->is_entered,
+                             .value = value,
+                             .bound = value < limit->least ? limit->least : limit->most });
+    return &trial->list->items[trial->list->count - 1];
 }
 
 /* The wanted replicas and standbys that the quota selects, without those that it already has. */
@@ -178,7 +175,7 @@ static int64_t added_replicas(const struct trial *trial)
 
     for (enum pool_use use = 0; use < POOL_USES; use++) {
         const struct quota_party party = party_in(proposal, use);
-        if (quota_terms_select(trial->quota, &party))
+        if (scope_selects(trial->scope, &party))
             count += (int64_t)proposal->pools[use].jobs;
     }
     for (size_t i = 0; proposal->service && i < proposal->service->n_replicas; i++) {
@@ -187,62 +184,85 @@ static int64_t added_replicas(const struct trial *trial)
             job_is_storing(job))
             continue;
         const struct quota_party party = job_party(trial->core, job);
-        count -= quota_terms_select(trial->quota, &party);
+        count -= scope_selects(trial->scope, &party);
     }
     /* A new revision starts its first replica beside the old ones. */
     return count < 1 && proposal->enters_project && trial->use == POOL_OWN ? 1 : count;
 }
 
-static void find_in_counts(const struct trial *trial)
-{
-    const struct quota_limits *limits = &trial->quota->limits;
-    int64_t jobs = (int64_t)trial->proposal->pools[trial->use].jobs;
-    uint32_t room = limits->pending < limits->submitted ? limits->pending : limits->submitted;
-    struct quota empty;
-
-    if (trial->proposal->counts_replicas)
-        jobs = added_replicas(trial);
-    else if (jobs > 1)
-        at_most(trial, RULE_ARRAY, jobs, limits->array < room ? limits->array : room);
-    if (jobs < 1 || room == QUOTA_UNLIMITED)
-        return;
-    const struct quota *quota = quota_find(trial->core, trial->quota, &empty);
-    int64_t pending = (int64_t)quota->pending, submitted = pending + (int64_t)quota->running;
-    if (submitted + jobs > limits->submitted)
-        add_limit(trial, RULE_SUBMITTED, submitted + jobs, limits->submitted, (uint64_t)submitted);
-    if (pending + jobs > limits->pending)
-        add_limit(trial, RULE_PENDING, pending + jobs, limits->pending, (uint64_t)pending);
-}
-
-static void find_in_quota(const struct trial *trial)
+/* What one job counts as in the limit. Negative: it is not checked. */
+static int64_t amount_of(const struct trial *trial, const struct limit *limit)
 {
     const struct proposal *proposal = trial->proposal;
-    const struct quota_limits *limits = &trial->quota->limits;
-    uint32_t systems = proposal->pools[trial->use].systems;
+    const struct pool_demand *there = &proposal->pools[trial->use];
+    bool has_tasks = trial->is_entered && !proposal->counts_replicas && there->jobs;
 
-    at_most(trial, RULE_RUNNING, systems > 0, limits->running);
-    at_most(trial, RULE_SYSTEMS, systems, limits->systems);
-    at_least(trial, RULE_MIN_SYSTEMS, systems, limits->job_systems_min);
-    at_most(trial, RULE_MAX_SYSTEMS, systems, limits->job_systems_max);
-    at_least(trial, RULE_MIN_LIMIT, proposal->limit_us, limits->limit_min_us);
-    at_most(trial, RULE_MAX_LIMIT, proposal->limit_us, limits->limit_max_us);
-    at_most(trial, RULE_MAX_GRACE, proposal->grace_us, limits->grace_max_us);
-    /* A higher priority has a lower number. */
-    at_least(trial, RULE_MAX_PRIORITY, proposal->priority, limits->priority_max);
-    if (trial->is_entered)
-        find_in_counts(trial);
+    switch (limit->resource) {
+    case RESOURCE_TIME: return proposal->limit_us ?: -1;
+    case RESOURCE_GRACE: return proposal->grace_us ?: -1;
+    case RESOURCE_PRIORITY: return there->class.priority;
+    case RESOURCE_TASKS:
+        return has_tasks && (there->jobs > 1 || limit->least) ? (int64_t)there->jobs : -1;
+    case RESOURCE_STORAGE: return -1;
+    default: break;
+    }
+    if (limit->resource == RESOURCE_JOBS && limit->measure >= MEASURE_ACTIVE)
+        return 1;
+    return there->systems ? demand_amount(trial->demand, limit, proposal->limit_us) : -1;
+}
+
+/* A request that is too large for an empty quota is rejected for good. A single job is not, so that
+ * `pending: 0` closes a queue for a while. */
+static void find_in_count(const struct trial *trial, const struct limit *limit, int64_t each)
+{
+    const struct proposal *proposal = trial->proposal;
+    int64_t jobs = proposal->counts_replicas ? added_replicas(trial)
+                                             : (int64_t)proposal->pools[trial->use].jobs;
+    const struct quota *quota = quota_find(trial->core, trial->scope, limit);
+    int64_t present = quota ? quota->used : 0, added;
+
+    if (jobs < 1 || !each)
+        return;
+    if (ckd_mul(&added, jobs, each))
+        added = NO_LIMIT;
+    if (added > limit->most && added > 1 && !proposal->counts_replicas) {
+        add_limit(trial, limit, added);
+    } else if (added > limit->most - present) {
+        struct violation *violation =
+            add_limit(trial, limit, min_i64(added, NO_LIMIT - present) + present);
+        violation->is_temporary = true;
+        violation->present = present;
+    }
+}
+
+static void find_in_limit(const struct trial *trial, const struct limit *limit)
+{
+    int64_t amount = amount_of(trial, limit);
+
+    if (amount < 0)
+        return;
+    if (limit->measure >= MEASURE_ACTIVE) {
+        if (trial->is_entered)
+            find_in_count(trial, limit, amount);
+    } else if (amount < limit->least || amount > limit->most) {
+        add_limit(trial, limit, amount);
+    }
 }
 
 static void find_in_pool(const struct core *core, const struct proposal *proposal,
                          enum pool_use use, struct violations *list)
 {
+    const struct pool_demand *there = &proposal->pools[use];
     const struct quota_party party = party_in(proposal, use);
     const struct quota_party before = proposal->job ? job_party(core, proposal->job) : party;
-    struct quota_terms quotas[JOB_RULES_MAX];
+    const struct demand demand = demand_of_spec(there->pool, there->spec, there->systems,
+                                                qos_factor_micro(&core->qos, there->class.qos));
 
-    for (size_t i = 0, count = quotas_select(core, &party, quotas); i < count; i++) {
-        bool is_entered = !proposal->job || !quota_terms_select(&quotas[i], &before);
-        find_in_quota(&(struct trial){ core, proposal, use, &quotas[i], is_entered, list });
+    party_foreach_scope(core, &party, each)
+    {
+        bool is_entered = !proposal->job || !scope_selects(&each.scope, &before);
+        const struct trial trial = { core, proposal, use, &each.scope, &demand, is_entered, list };
+        scope_foreach_limit(&each.scope, party.pool, limit) find_in_limit(&trial, limit);
     }
 }
 
@@ -259,7 +279,8 @@ struct violations violations_find(const struct core *core, const struct proposal
         add_if(&list, RULE_DATASET_SUSPENDED, true);
     else if (rules & RULES_OF_ACCESS)
         (proposal->enters_project ? find_on_entry : find_lost_access)(core, proposal, &list);
-    for (enum pool_use use = 0; rules & RULES_OF_QUOTAS && use < POOL_USES; use++)
+    for (enum pool_use use = 0; rules & RULES_OF_QUOTAS && quotas_exist(core) && use < POOL_USES;
+         use++)
         if (use == POOL_OWN || proposal->pools[use].pool)
             find_in_pool(core, proposal, use, &list);
     return list;
@@ -271,23 +292,25 @@ int64_t quota_limit_us(const struct job_terms *terms)
 }
 
 static struct pool_demand demand_in(const struct core *core, const struct job *job,
-                                    const char *pool)
+                                    const char *name)
 {
-    const struct spec *sized = job_sized_for(job, pool);
-    uint32_t systems = job_systems_in(job, pool);
+    const struct pool *pool = core_pool(core, name);
 
-    /* An exclusive script takes only as many systems as its quotas allow. */
-    if (program_whole_nodes(sized->message) && sized->terms.systems_min < systems)
-        systems = sized->terms.systems_min;
-    return (struct pool_demand){ .pool = core_pool(core, pool), .systems = systems };
+    return (struct pool_demand){ .pool = pool,
+                                 .class = job_class_in(core, job, pool),
+                                 .spec = job_sized_for(job, name)->message,
+                                 .systems = demand_systems_in(job, name) };
 }
 
 struct proposal proposal_of_job(const struct core *core, const struct job *job, unsigned rules)
 {
     const Wafer__JobSpec *spec = job->spec->message;
-    struct proposal proposal = {
-        .job = job, .uid = job->state.uid, .project = spec->project, .lineage = job_lineage(job)
-    };
+    struct proposal proposal = { .job = job,
+                                 .uid = job->state.uid,
+                                 .project = spec->project,
+                                 .lineage = job_lineage(job),
+                                 .limit_us = job_quota_limit_us(job),
+                                 .grace_us = job->spec->terms.grace_us };
 
     if (rules & RULES_OF_ACCESS)
         proposal.label = job_data_label(core, job);
@@ -298,17 +321,14 @@ struct proposal proposal_of_job(const struct core *core, const struct job *job, 
         proposal.pools[POOL_FALLBACK] = demand_in(core, job, spec->fallback->pool);
     if (job->state.next_queue)
         proposal.pools[POOL_NEXT] = demand_in(core, job, job->state.next_queue);
-    proposal.priority = job->spec->terms.priority;
-    proposal.limit_us = job_is_replica(core, job) ? 0 : quota_limit_us(&job->spec->terms);
-    proposal.grace_us = job->spec->terms.grace_us;
     return proposal;
 }
 
 static bool is_same_limit(const struct violation *a, const struct violation *b)
 {
-    return a->rule == b->rule && a->use == b->use && a->quota.kind == b->quota.kind &&
-           a->quota.limits.only.text == b->quota.limits.only.text &&
-           strcmp(a->quota.name ?: "", b->quota.name ?: "") == 0;
+    return a->rule == b->rule && a->use == b->use && a->limit == b->limit && a->bound == b->bound &&
+           a->is_temporary == b->is_temporary &&
+           strcmp(a->scope.name ?: "", b->scope.name ?: "") == 0;
 }
 
 bool violations_cover(const struct violations *before, const struct violation *violation)
@@ -319,9 +339,4 @@ bool violations_cover(const struct violations *before, const struct violation *v
             return llabs(violation->value - violation->bound) <= llabs(had->value - had->bound);
     }
     return false;
-}
-
-bool violation_is_temporary(const struct violation *violation)
-{
-    return violation->rule == RULE_SUBMITTED || violation->rule == RULE_PENDING;
 }

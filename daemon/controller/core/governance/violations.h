@@ -29,18 +29,7 @@ enum rule {
     RULE_OWN_BORDER,      /* the job's own results must stay in their project */
     RULE_PARENT_BORDER,   /* the parent's checkpoint must stay in its project; see parents.h */
     RULE_PARENT_READ,     /* the owner may not read that checkpoint */
-    /* The keys of a quota. */
-    RULE_RUNNING, /* only `running: 0` */
-    RULE_SYSTEMS,
-    RULE_MIN_SYSTEMS,
-    RULE_MAX_SYSTEMS,
-    RULE_MIN_LIMIT,
-    RULE_MAX_LIMIT,
-    RULE_MAX_GRACE,
-    RULE_MAX_PRIORITY,
-    RULE_ARRAY,
-    RULE_SUBMITTED,
-    RULE_PENDING,
+    RULE_QUOTA,           /* a limit of a quota */
 };
 
 enum rule_set { RULES_OF_ACCESS = 1, RULES_OF_QUOTAS = 2 };
@@ -50,8 +39,10 @@ enum pool_use { POOL_FALLBACK, POOL_OWN, POOL_NEXT, POOL_USES };
 
 struct pool_demand {
     const struct pool *pool; /* may be NULL */
-    uint32_t systems;        /* of each job; 0: not checked */
-    uint64_t jobs;           /* that the request brings to the quotas of this pool */
+    struct job_class class;
+    const Wafer__JobSpec *spec; /* with its size in this pool */
+    uint32_t systems;           /* of each job; 0: its demand is not checked */
+    uint64_t jobs;              /* that the request brings to the quotas of this pool */
 };
 
 struct proposal {
@@ -67,7 +58,6 @@ struct proposal {
     bool asks_of_rights; /* judge `rights` alone, whatever groups the core knows */
 
     struct pool_demand pools[POOL_USES];
-    uint32_t priority;
     int64_t limit_us, grace_us; /* 0: not checked */
     /* For replicas, `jobs` are the wanted totals, which include the replicas of `service`. */
     bool counts_replicas;
@@ -78,10 +68,12 @@ struct violation {
     enum rule rule;
     /* The rest is set only for a quota. */
     enum pool_use use;
-    struct quota_terms quota;
-    bool is_entered; /* the job is not yet under this quota */
+    struct quota_scope scope;
+    const struct limit *limit;
+    bool is_entered;   /* the job is not yet in this scope */
+    bool is_temporary; /* it ends by itself when other jobs start or end */
     int64_t value, bound;
-    uint64_t present; /* RULE_SUBMITTED, RULE_PENDING: the jobs that the quota already has */
+    int64_t present; /* of a temporary one: what the scope's jobs already have */
 };
 
 struct violations {
@@ -95,7 +87,7 @@ static inline void violations_donep(struct violations *violations)
     free(violations->items);
 }
 
-/* The job as it is. Only the fields that `rules` needs are set. */
+/* The job as it is. Its label and its pools are set only if `rules` needs them. */
 struct proposal proposal_of_job(const struct core *core, const struct job *job, unsigned rules);
 
 /* The violations of `rules`, which is a set of enum rule_set. The caller frees the list. */
@@ -104,8 +96,6 @@ struct violations violations_find(const struct core *core, const struct proposal
 
 /* Whether `before` has this violation, to at least the same degree. */
 bool violations_cover(const struct violations *before, const struct violation *violation);
-/* Whether the violation ends by itself when other jobs start or end. */
-bool violation_is_temporary(const struct violation *violation);
 
 /* The time limit as a quota counts it: INT64_MAX if there is none. */
 int64_t quota_limit_us(const struct job_terms *terms);

@@ -68,10 +68,8 @@ int64_t job_script_time_us(const struct core *core, const struct job *job)
 
     if (!pool || !pool->is_native || job_confinement(core, job) || spec->reservation)
         return 0;
-    if (job->account)
-        job_foreach_quota (job, quota)
-            if (quota->limits.limit_max_us < INT64_MAX)
-                return 0;
+    if (job->account && job_quotas(job)->limits_time)
+        return 0;
     return job->spec->terms.limit_us;
 }
 

@@ -6,6 +6,7 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
 #include "core/state/state.h"
+#include "core/usage/quota_moves.h"
 #include "model/program_resources.h"
 
 bool fabric_is_serving(const struct system *system)
@@ -145,17 +146,11 @@ static bool has_nodes(const struct pool *pool, const struct job *job, uint32_t n
 
 uint32_t fabric_whole_systems(const struct pool *pool, const struct job *job)
 {
-    const struct quota_party party = { job->state.uid, job->spec->message->project, pool,
-                                       job->spec->terms.priority };
-    uint32_t nodes = program_whole_nodes(job_sized(job)->message), most = job_systems_wanted(job);
-    struct quota_terms terms[JOB_RULES_MAX];
+    uint32_t nodes = program_whole_nodes(job_sized(job)->message);
 
     if (pool->is_cpu) /* its fallback, where a node is one system */
         return nodes;
-    for (size_t i = 0, count = quotas_select(pool->core, &party, terms); i < count; i++) {
-        most = terms[i].limits.systems < most ? terms[i].limits.systems : most;
-        most = terms[i].limits.job_systems_max < most ? terms[i].limits.job_systems_max : most;
-    }
+    uint32_t most = quotas_most_systems(job, pool, job_systems_wanted(job));
     uint32_t least = (job_sized(job)->terms.systems_min + nodes - 1) / nodes, size = most / nodes;
     while (size > least && !has_nodes(pool, job, nodes, size))
         size--;

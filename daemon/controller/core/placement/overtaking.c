@@ -22,11 +22,6 @@ struct candidates {
     size_t count, capacity;
 };
 
-static uint32_t priority_of(const struct job *job)
-{
-    return job->spec->terms.priority;
-}
-
 static uint32_t displacing_priorities(const struct core *core)
 {
     uint32_t bound = 0;
@@ -36,7 +31,7 @@ static uint32_t displacing_priorities(const struct core *core)
                               priority_of_level(PRIORITY_LEVELS - 1)))
             bound = priority_of_level(level) + 1;
     list_foreach (&core->claims, link) {
-        uint32_t priority = priority_of(CONTAINER_OF(link, struct claim, link)->job);
+        uint32_t priority = job_priority(CONTAINER_OF(link, struct claim, link)->job);
         bound = priority > bound ? priority : bound;
     }
     return bound;
@@ -58,7 +53,7 @@ static uint32_t obtainable(struct candidates *candidates, uint32_t priority)
             const struct job *job = system->job;
             count += system->pool == candidates->pool &&
                      (!job || system->claim || job->state.state == WAFER__JOB__STATE__STOPPING ||
-                      preemption_allows(core, priority, priority_of(job)));
+                      preemption_allows(core, priority, job_priority(job)));
         }
         if (count > candidates->obtainable)
             candidates->obtainable = count;
@@ -75,12 +70,12 @@ static bool is_alike(const struct job *last, const struct job *job)
 
 static void consider(struct candidates *candidates, struct job *job)
 {
-    bool displaces = priority_of(job) < candidates->displacing;
+    bool displaces = job_priority(job) < candidates->displacing;
 
     if (job->is_second_place || sharing_awaits_claim(candidates->core, job))
         return;
     if (job->entry.systems >
-            (displaces ? obtainable(candidates, priority_of(job)) : candidates->free) ||
+            (displaces ? obtainable(candidates, job_priority(job)) : candidates->free) ||
         (!displaces && !quotas_have_room(candidates->core, job)) ||
         (candidates->count && is_alike(candidates->jobs[candidates->count - 1], job)))
         return;
@@ -111,17 +106,20 @@ static void add_parked(void *userdata, struct quota *quota)
 
     if (list_is_empty(&quota->parked))
         return;
-    bool has_room = candidates->free >= quota->narrowest && !quota_keeps(quota, quota->narrowest);
+    int64_t fewest_systems =
+        limit_is(quota->limit, MEASURE_HELD, RESOURCE_SYSTEMS) ? quota->narrowest : 1;
+    bool has_room = candidates->free >= fewest_systems && !quota_keeps(quota, quota->narrowest);
     size_t most = candidates->count + TRIED_JOBS, scanned = 0;
 
-    if (quota->meter.spent || (quota->kind == QUOTA_QUEUE && quota->name != candidates->pool->name))
+    if (quota->meter.is_spent ||
+        (quota->scope.kind == QUOTA_QUEUE && quota->scope.name != candidates->pool->name))
         return;
     list_foreach (&quota->parked, link) {
         struct job *job = CONTAINER_OF(link, struct job, parked_link);
-        if ((!has_room && priority_of(job) >= candidates->displacing) ||
+        if ((!has_room && job_priority(job) >= candidates->displacing) ||
             candidates->count == most || scanned == SCANNED_JOBS)
             return;
-        if (job_party_quota(job, QUOTA_QUEUE) != &candidates->pool->quota)
+        if (job_quotas(job)->pool != candidates->pool)
             continue;
         scanned++;
         consider(candidates, job);
@@ -133,7 +131,7 @@ static int by_priority(const void *a, const void *b)
 {
     const struct job *one = *(struct job *const *)a, *other = *(struct job *const *)b;
 
-    if (priority_of(one) == priority_of(other) && (one->admitted || other->admitted))
+    if (job_priority(one) == job_priority(other) && (one->admitted || other->admitted))
         return other->admitted - one->admitted;
     return job_comes_before(one, other) ? -1 : 1;
 }
@@ -162,7 +160,7 @@ static bool try_job(struct core *core, struct job *job, bool has_passed)
 
     if (!job->admitted && !schedule_is_current(core, job)) {
         forecast_forget(core->forecast);
-        job_foreach_quota (job, quota)
+        job_foreach_limiting_quota (job, quota)
             review_parked(core, quota);
         core->pass_wanted = true;
         return true;
@@ -190,8 +188,7 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
         return false;
     sharing_reset_claims(core);
     add_queued(&candidates);
-    if ((core->quota_policy.count || core->level_count) &&
-        pool->queued > scheduler_count(pool->scheduler)) {
+    if (quotas_exist(core) && pool->queued > scheduler_count(pool->scheduler)) {
         candidates.free = schedule_widest(core, pool).free;
         if (candidates.free || candidates.displacing)
             quotas_each(core, add_parked, &candidates);

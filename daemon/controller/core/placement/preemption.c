@@ -40,7 +40,8 @@ struct search {
     const struct pool *pool;
     const struct job *job;
     bool is_urgent;
-    int64_t shortfall[JOB_QUOTAS_MAX]; /* what the job lacks in each limiting quota */
+    int64_t *shortfall;       /* what the job lacks in each limiting quota */
+    int64_t *scratch;         /* as large, for the choice that is being made */
     struct victims of_quotas; /* candidates that use a quota with a shortfall */
 };
 
@@ -50,7 +51,7 @@ struct choice {
     size_t first, end;
     struct victims victims;
     uint32_t systems;               /* usable once the victims are gone, at most */
-    int64_t shortfall[JOB_QUOTAS_MAX]; /* what the job still lacks once the victims are gone */
+    int64_t *shortfall;             /* what the job still lacks without them; only during choose() */
     uint32_t rank;                  /* the lowest of the victims */
     __int128 loss_us;
 };
@@ -64,7 +65,7 @@ bool preemption_allows(const struct core *core, uint32_t priority, uint32_t vict
 
 bool preemption_is_urgent(const struct core *core, const struct job *job)
 {
-    return preemption_allows(core, job->spec->terms.priority, priority_of_level(PRIORITY_LEVELS - 1));
+    return preemption_allows(core, job_priority(job), priority_of_level(PRIORITY_LEVELS - 1));
 }
 
 static bool is_stopping(const struct job *job)
@@ -84,7 +85,7 @@ static int64_t unsaved_us(const struct core *core, const struct job *job)
 
 static bool may_displace(const struct search *search, const struct job *job)
 {
-    uint32_t priority = search->job->spec->terms.priority, victim = job->spec->terms.priority;
+    uint32_t priority = job_priority(search->job), victim = job_priority(job);
 
     if (job->has_claim)
         return victim > priority && !job->is_second_place; /* its withdrawal or stop has begun */
@@ -149,7 +150,7 @@ static struct victim victim_of(const struct core *core, struct job *job, uint32_
     return (struct victim){
         .job = job,
         .systems = systems,
-        .rank = job->spec->terms.priority + (preemption_is_urgent(core, job) ? JOB_PRIORITIES : 0),
+        .rank = job_priority(job) + (preemption_is_urgent(core, job) ? JOB_PRIORITIES : 0),
         .loss_us = (__int128)unsaved_us(core, job) * (int64_t)job->state.n_systems,
     };
 }
@@ -446,6 +447,7 @@ static void try_place(const struct search *search, struct host *host, size_t fir
 {
     struct choice choice = { .host = host, .first = first, .end = end, .rank = UINT32_MAX };
 
+    choice.shortfall = search->scratch;
     for (size_t i = 0; i < job_quotas(search->job)->limiting_count; i++)
         choice.shortfall[i] = search->shortfall[i];
     keep_if(choose(search, &choice) && is_better(&choice, best), &choice, best);
@@ -504,7 +506,7 @@ static void try_host(const struct search *search, struct host *host, struct choi
 /* False if displacing all candidates would still leave a quota short. */
 static bool find_quota_victims(struct search *search)
 {
-    struct choice all = { .host = NULL };
+    struct choice all = { .shortfall = search->scratch };
     size_t count;
 
     for (size_t i = 0; i < job_quotas(search->job)->limiting_count; i++) {
@@ -535,7 +537,11 @@ struct decision {
 /* Search all hosts. On success the caller frees `ret->victims.items`. */
 static bool decide(const struct core *core, const struct job *job, struct decision *ret)
 {
+    size_t quota_count = job_quotas(job)->limiting_count;
+    owned(free) int64_t *amounts = memory_new((2 * quota_count + 1) * sizeof(*amounts));
     struct search search = { .core = core,
+                             .shortfall = amounts,
+                             .scratch = amounts + quota_count,
                              .pool = job_pool(core, job),
                              .job = job,
                              .is_urgent = preemption_is_urgent(core, job) };

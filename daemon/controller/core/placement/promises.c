@@ -112,7 +112,7 @@ static bool collides(const struct quota *quota, struct profile *room, const stru
 
     if (start_us >= PROFILE_ENDLESS_US || from_us >= until_us)
         return false;
-    profile_add(room, start_us, end_us, -(int64_t)quota_need(quota, lender));
+    profile_add(room, start_us, end_us, -quota_need(quota, lender));
     return profile_least(room, from_us, until_us) < quota_need(quota, loan->job);
 }
 
@@ -145,7 +145,7 @@ static bool delays_in_quota(const struct core *core, const struct quota *quota,
         if (users[i] != job && quota_counts(quota, users[i]))
             profile_add(&room, counts_from_us(core, quota, loan, users[i]),
                         loan->ends->of(loan->ends->userdata, users[i]),
-                        -(int64_t)quota_need(quota, users[i]));
+                        -quota_need(quota, users[i]));
     list_foreach (&quota->waiting, link) {
         const struct job *other = CONTAINER_OF(link, struct quota_seat, link)->job;
         if (delays || (!job_has_systems(job) && !job_comes_before(other, job)))
@@ -164,7 +164,7 @@ static bool delays_in_quota(const struct core *core, const struct quota *quota,
 static bool delays_in_quotas(const struct core *core, const struct loan *loan)
 {
     job_foreach_limiting_quota (loan->job, quota) {
-        if (quota_capacity(quota) != QUOTA_UNLIMITED && delays_in_quota(core, quota, loan))
+        if (!limit_is_metered(quota->limit) && delays_in_quota(core, quota, loan))
             return true;
     }
     return false;
@@ -183,8 +183,7 @@ static int64_t end_beside_start(const void *userdata, const struct job *other)
     const struct start *start = userdata;
     bool yields = preemption_is_urgent(start->core, start->job) &&
                   (other->state.state == WAFER__JOB__STATE__STOPPING ||
-                   preemption_allows(start->core, start->job->spec->terms.priority,
-                                     other->spec->terms.priority));
+                   preemption_allows(start->core, job_priority(start->job), job_priority(other)));
 
     return yields || other->is_victim || other == start->job ? start->core->now_us
                                                              : other->entry.end_us;

@@ -36,7 +36,7 @@ enum { GROUPED_ASKED = 64 };
 
 static uint32_t priority_of(const struct job *job)
 {
-    uint32_t priority = job->spec->terms.priority;
+    uint32_t priority = job_priority(job);
     return priority < JOB_PRIORITIES ? priority : JOB_PRIORITIES - 1;
 }
 
@@ -684,7 +684,7 @@ static void fill_array(struct core *core, struct array *array)
 /* As many wait with the scheduler as there is room for. */
 static void fill_quota(struct core *core, struct quota *quota)
 {
-    uint32_t narrowest = UINT32_MAX; /* of all, if all stay */
+    int64_t narrowest = INT64_MAX; /* of all, if all stay */
     bool all_stay = true;
 
     quota_settle(core, quota);
@@ -729,6 +729,7 @@ static void fill(struct core *core)
 
 void schedule_pass(struct core *core)
 {
+    quotas_follow_hosts(core);
     rescore(core);
     for (size_t i = 0; i < core->pool_count; i++) {
         if (core->pools[i].is_laned != places_need_lanes(&core->pools[i]))

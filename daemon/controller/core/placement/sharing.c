@@ -120,7 +120,7 @@ size_t sharing_quota_mates(const struct core *core, const struct job *job,
 {
     size_t count = 0;
 
-    if (quota->counts_jobs || job_held_count(job) != 1 || !requested_micro(job))
+    if (!limit_counts_devices(quota->limit) || job_held_count(job) != 1 || !requested_micro(job))
         return 0;
     const struct system *system = core_system(core, job->state.systems[0]);
     for (size_t i = 0; i < system->sharer_count; i++)
@@ -210,8 +210,7 @@ bool sharing_awaits_claim(const struct core *core, const struct job *job)
         struct claim *claim = CONTAINER_OF(link, struct claim, link);
         const struct job *owner = claim->job;
         if (claim->spare_micro < micro || claim->systems[0]->pool != pool ||
-            owner->state.uid != job->state.uid ||
-            owner->spec->terms.priority > job->spec->terms.priority ||
+            owner->state.uid != job->state.uid || job_priority(owner) > job_priority(job) ||
             !named_allows(core, job, claim->systems[0]))
             continue;
         claim->spare_micro -= micro;
@@ -303,7 +302,7 @@ static void consider_parked(void *userdata, struct quota *quota)
     if (list_is_empty(&quota->parked))
         return;
     struct job *first = CONTAINER_OF(quota->parked.next, struct job, parked_link);
-    if (job_party_quota(first, QUOTA_QUEUE) == &joiner->pool->quota)
+    if (job_quotas(first)->pool == joiner->pool)
         consider(joiner, first);
 }
 

@@ -53,7 +53,7 @@ struct job **system_jobs(const struct system *system, struct job *ret[static LIM
          ((each) = *each##_next++);)
 
 /* Copy the other jobs on the job's GPU that count against `quota` to `ret`. Returns their number,
- * which is 0 for a quota that counts jobs. */
+ * which is 0 unless the quota counts systems or GPUs in use. */
 size_t sharing_quota_mates(const struct core *core, const struct job *job,
                            const struct quota *quota, struct job *ret[static LIMIT_SHARERS]);
 

@@ -123,7 +123,7 @@ static bool is_outranked(const struct core *core, struct pool *pool, const struc
     const struct job *head = schedule_head(pool);
     struct system *systems[LIMIT_SYSTEMS];
 
-    return head && head->spec->terms.priority < job->spec->terms.priority &&
+    return head && job_priority(head) < job_priority(job) &&
            schedule_choose(core, head, CHOOSE_FREE, systems);
 }
 

@@ -23,6 +23,7 @@
 #include "core/records/changes.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
+#include "core/usage/job_class.h"
 
 static bool covers_all(const struct core *core, const Wafer__Record *record)
 {
@@ -210,6 +211,41 @@ static void restart_age(struct core *core, Wafer__JobState *next)
     next->used = (Wafer__UsedState *)message_copy_into(&core->records->arena, &used.base);
 }
 
+/* A job gets its class when it is submitted, changed or moved. One that is older than the site's QOS
+ * gets it with its next attempt. */
+static void complete_class(struct core *core, Wafer__Record *record, struct spec *spec)
+{
+    Wafer__JobState *next = record->job_state;
+    const struct job *job = core_job(core, next->id);
+    bool lacks_class = record->kind == WAFER__RECORD_KIND__JOB_GRANTED && !next->job_class;
+
+    if (!quotas_exist(core) && !core->qos.count && !next->job_class)
+        return;
+    if (!spec && !lacks_class && strcmp(next->queue ?: job->spec->terms.queue, job_queue(job)) == 0)
+        return;
+    Wafer__JobClass *class = job_class_state(core, next, spec ?: job->spec);
+    next->job_class =
+        class ? (Wafer__JobClass *)message_copy_into(&core->records->arena, &class->base) : NULL;
+    wafer__job_class__free_unpacked(class, NULL);
+}
+
+/* A running job's usage is charged to each class for the time that the job has it. */
+static void restart_class_time(struct core *core, Wafer__JobState *next, const struct spec *spec)
+{
+    const struct job *job = core_job(core, next->id);
+
+    if (!job || !job_has_systems(job) || !job_state_has_systems(next->state))
+        return;
+    const Wafer__JobClass *class = next->job_class;
+    const struct job_class after = { class ? class->priority : (spec ?: job->spec)->terms.priority,
+                                     class ? class->qos : NULL };
+    if (job_class_is_equal(after, (struct job_class){ job_priority(job), job_stored_qos(job) }))
+        return;
+    Wafer__UsedState used = *job_used(next);
+    SET(&used, priority_since_us, core->now_us);
+    next->used = (Wafer__UsedState *)message_copy_into(&core->records->arena, &used.base);
+}
+
 /* For the audit log, which outlives the job's state. */
 static void name_datasets(struct core *core, Wafer__Record *record)
 {
@@ -242,7 +278,11 @@ void core_record(struct core *core, Wafer__Record *draft)
     draft->credential = credential_describe(core, draft, &credential);
     Wafer__Record *record = (Wafer__Record *)message_copy_into(&records->arena, &draft->base);
     draft->credential = NULL;
+    struct spec *spec = NULL;
     if (record->job_state) {
+        spec = record->has_spec ? spec_intern(core, record->spec.data, record->spec.len) : NULL;
+        complete_class(core, record, spec);
+        restart_class_time(core, record->job_state, spec);
         restart_age(core, record->job_state);
         hold_complete(core, record->job_state);
         account_complete(core, record);
@@ -253,6 +293,8 @@ void core_record(struct core *core, Wafer__Record *draft)
     statistics_note(core, record);
     int r = core_apply(core, record, &diag);
     assert(r == 0);
+    if (spec)
+        spec_release(core, spec);
     ARRAY_RESERVE(records->items, records->count, records->capacity);
     records->items[records->count++] = record;
 }

@@ -154,7 +154,7 @@ struct job *job_add(struct core *core, const Wafer__JobState *state, struct spec
 void checkpoint_remove(struct core *core, struct checkpoint *checkpoint)
 {
     if (checkpoint->job && !checkpoint_is_settled(&checkpoint->state))
-        checkpoint->job->unsettled--;
+        job_progress_change(checkpoint->job)->unsettled--;
     map_remove(&core->checkpoints, checkpoint->state.number);
     timer_clear(&core->timers, &checkpoint->timer);
     list_remove(&checkpoint->link);
@@ -189,7 +189,7 @@ void job_free(struct core *core, struct job *job)
 /* A final job leaves memory once nothing of it is open; history has it since its end. */
 void job_retire(struct core *core, struct job *job)
 {
-    if (!job_state_is_terminal(job->state.state) || job->unsettled)
+    if (!job_state_is_terminal(job->state.state) || job_progress(job)->unsettled)
         return;
     struct key *key = job->state.has_key_hash ? core_key(core, job->state.key_hash) : NULL;
     /* The key of an array is that of all its elements: it ends with the last. */
@@ -350,7 +350,7 @@ void checkpoint_add(struct core *core, struct job *job, const Wafer__CheckpointS
            is_before(checkpoint, CONTAINER_OF(place, struct checkpoint, link)))
         place = place->previous;
     list_insert_after(place, &checkpoint->link);
-    job->unsettled += !checkpoint_is_settled(state);
+    job_progress_change(job)->unsettled += !checkpoint_is_settled(state);
 }
 
 /* What the next ones of its pool will take, for those who plan. */
@@ -397,11 +397,11 @@ void checkpoint_change(struct core *core, const Wafer__CheckpointState *next)
     } else {
         Wafer__CheckpointState before = checkpoint->state;
         if (job)
-            job->unsettled -= !checkpoint_is_settled(&before);
+            job_progress_change(job)->unsettled -= !checkpoint_is_settled(&before);
         checkpoint_state_copy(&checkpoint->state, next);
         checkpoint_state_done(&before);
         if (job)
-            job->unsettled += !checkpoint_is_settled(&checkpoint->state);
+            job_progress_change(job)->unsettled += !checkpoint_is_settled(&checkpoint->state);
         hash_follow(core, &checkpoint->hash, &checkpoint->state.base);
         if (next->state != before.state) /* what was to be tried again is not, any more */
             timer_clear(&core->timers, &checkpoint->timer);

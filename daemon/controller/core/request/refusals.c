@@ -1,14 +1,13 @@
 /* The error code, exit status and message with which each violation refuses a request. */
 #include <inttypes.h>
+#include <string.h>
 #include <sysexits.h>
 
 #include "base/buffer.h"
-#include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
 #include "core/governance/parents.h"
 #include "core/request/request.h"
-#include "model/bind/priority.h"
 
 char *unknown_pool_text(const struct request *request, const char *noun, const char *name)
 {
@@ -136,83 +135,90 @@ static void refuse_parent(struct request *request, const struct proposal *propos
 
 /* ---- quotas ---- */
 
-static char *duration_text(const struct violation *violation, const char *name, const char *whose)
+/* The key of the job file that asks for too much or too little; or NULL. */
+static const char *field_of(const struct limit *limit)
 {
-    char asked[DURATION_TEXT_SIZE] = "unlimited", bound[DURATION_TEXT_SIZE];
-    bool is_short = violation->value < violation->bound;
+    static const char *const fields[RESOURCE_KINDS] = {
+        [RESOURCE_SYSTEMS] = "systems.count",
+        [RESOURCE_TIME] = "limit",
+        [RESOURCE_GRACE] = "checkpoint.grace",
+        [RESOURCE_PRIORITY] = "priority",
+        [RESOURCE_TASKS] = "array",
+    };
 
-    if (violation->value < INT64_MAX)
-        duration_format(violation->value, asked);
-    duration_format(violation->bound, bound);
-    return text_format("%s is too %s %s for %s is %s", asked,
-                       is_short ? "short: the minimum" : "long: the maximum", name, whose, bound);
+    if (limit->measure == MEASURE_EACH_HOURS || limit->measure == MEASURE_HELD_HOURS)
+        return "limit";
+    return limit->resource == RESOURCE_JOBS && limit->measure >= MEASURE_ACTIVE
+               ? "array"
+               : fields[limit->resource];
 }
 
-static char *limit_text(const struct violation *violation, const char *whose,
-                        const char **ret_field)
+static char *limit_text(const struct violation *violation, const char *whose, const char *currency)
 {
-    long long value = violation->value, bound = violation->bound;
-    char asked[PRIORITY_TEXT_SIZE], most[PRIORITY_TEXT_SIZE];
+    const struct limit *limit = violation->limit;
+    const struct limit_text asked = limit_amount_text(limit, violation->value);
+    const struct limit_text bound = limit_amount_text(limit, violation->bound);
+    const struct limit_text unit = limit_unit_text(limit, currency);
+    const struct limit_text quantity = limit_quantity_text(limit, currency);
+    bool is_short = violation->value < violation->bound;
+    const char *end = is_short ? "minimum" : "maximum";
 
-    switch (violation->rule) {
-    case RULE_SYSTEMS:
-        *ret_field = "systems.count";
-        return text_format("%lld systems requested, but %s may use at most %lld at once", value,
-                           whose, bound);
-    case RULE_MIN_SYSTEMS:
-    case RULE_MAX_SYSTEMS:
-        *ret_field = "systems.count";
-        return text_format("%lld requested, but the %s number of systems per job for %s is %lld",
-                           value, value < bound ? "minimum" : "maximum", whose, bound);
-    case RULE_MIN_LIMIT:
-    case RULE_MAX_LIMIT: *ret_field = "limit"; return duration_text(violation, "time limit", whose);
-    case RULE_MAX_GRACE:
-        *ret_field = "checkpoint.grace";
-        return duration_text(violation, "grace period or --signal time", whose);
-    case RULE_MAX_PRIORITY:
-        *ret_field = "priority";
-        priority_format((uint32_t)value, asked);
-        priority_format((uint32_t)bound, most);
-        return text_format("%s is too high: the maximum priority for %s is %s", asked, whose, most);
-    case RULE_ARRAY:
-        *ret_field = "array";
-        return text_format("%lld array tasks requested, but the maximum for %s is %lld", value,
-                           whose, bound);
-    default: *ret_field = NULL; return text_format("%s may not run jobs", whose);
-    }
+    if (limit->resource == RESOURCE_TIME || limit->resource == RESOURCE_GRACE)
+        return text_format("%s is too %s: the %s %s for %s is %s", asked.text,
+                           is_short ? "short" : "long", end, quantity.text, whose, bound.text);
+    if (limit->resource == RESOURCE_PRIORITY) /* a higher priority has a lower number */
+        return text_format("%s is too %s priority for %s is %s", asked.text,
+                           is_short ? "high: the maximum" : "low: the minimum", whose, bound.text);
+    if (field_of(limit) && strcmp(field_of(limit), "array") == 0)
+        return text_format("%s array tasks requested, but the %s for %s is %s", asked.text, end,
+                           whose, bound.text);
+    if (limit_is(limit, MEASURE_HELD, RESOURCE_JOBS))
+        return text_format("%s may not run jobs", whose);
+    if (violation->value == NO_LIMIT && limit->measure < MEASURE_ACTIVE)
+        return text_format("a job without a time limit exceeds the %s %s allowed for %s",
+                           bound.text, unit.text, whose);
+    if (limit_is_on_one_job(limit))
+        return text_format("%s requested, but the %s %s per job for %s is %s", asked.text, end,
+                           quantity.text, whose, bound.text);
+    return text_format("%s %s requested, but %s may %s at most %s at once", asked.text, unit.text,
+                       whose, limit_delays(limit) ? "use" : "request", bound.text);
 }
 
 static char *full_text(const struct proposal *proposal, const struct violation *violation,
-                       const char *whose)
+                       const char *whose, const char *currency)
 {
-    const struct quota_limits *limits = &violation->quota.limits;
-    bool counts_running = violation->rule == RULE_SUBMITTED;
+    const struct limit *limit = violation->limit;
+    bool counts_running = limit->measure == MEASURE_ACTIVE;
+    const struct limit_text bound = limit_amount_text(limit, violation->bound);
     const char *states = counts_running ? "pending and running" : "pending";
-    owned(free) char *rule =
-        limits->only.text ? text_format(" (quotas[%u] of scheduling.yaml)", limits->rule) : NULL;
+    owned(free) char *source = quota_source(&violation->scope);
+    owned(free) char *what =
+        limit->resource == RESOURCE_JOBS
+            ? text_format("%s jobs", states)
+            : text_format("%s in %s jobs", limit_unit_text(limit, currency).text, states);
 
     if (!violation->bound)
-        return text_format("%s may not submit jobs, because the maximum of %s jobs is 0%s", whose,
-                           states, rule ?: "");
+        return text_format("%s may not submit jobs, because the maximum of %s is 0%s", whose, what,
+                           source);
     if (proposal->counts_replicas)
-        return text_format("with these replicas, %s would have %" PRId64
-                           " %s jobs; the maximum is %" PRId64 "%s" HINT "request fewer replicas%s",
-                           whose, violation->value, states, violation->bound, rule ?: "",
-                           counts_running ? "" : ", and add more when they have started");
-    return text_format("%s has %" PRIu64 " %s jobs; the maximum is %" PRId64 "%s" HINT
-                       "try again when some have %s",
-                       whose, violation->present, states, violation->bound, rule ?: "",
-                       counts_running ? "ended" : "started");
+        return text_format("with these replicas, %s would have %s %s; the maximum is %s%s" HINT
+                           "request fewer replicas%s",
+                           whose, limit_amount_text(limit, violation->value).text, what, bound.text,
+                           source, counts_running ? "" : ", and add more when they have started");
+    return text_format("%s has %s %s; the maximum is %s%s" HINT "try again when some have %s",
+                       whose, limit_amount_text(limit, violation->present).text, what, bound.text,
+                       source, counts_running ? "ended" : "started");
 }
 
 /* A quota also binds administrators, so extending one job needs a higher quota. */
 static char *extension_hint(const struct request *request, const struct violation *violation)
 {
-    const struct quota_terms *quota = &violation->quota;
-    bool is_extension = violation->rule == RULE_MAX_LIMIT &&
+    const struct quota_scope *quota = &violation->scope;
+    bool is_extension = violation->limit->resource == RESOURCE_TIME &&
+                        violation->value > violation->bound &&
                         request->message->body_case == WAFER__REQUEST__BODY_UPDATE;
 
-    if (!is_extension || quota->limits.only.text) /* only the file can change a selective rule */
+    if (!is_extension || quota->rule->only.text) /* only the file can change a selective rule */
         return NULL;
     const Wafer__UserState *user = core_user(request->core, quota->uid);
     owned(free) char *target = quota->kind == QUOTA_PROJECT ? text_format("project:%s", quota->name)
@@ -227,23 +233,23 @@ static char *extension_hint(const struct request *request, const struct violatio
 static void refuse_quota(struct request *request, const struct proposal *proposal,
                          const struct violation *violation)
 {
-    const struct quota_terms *quota = &violation->quota;
-    owned(free) char *whose = quota_subject(quota->kind, quota->name, &quota->limits);
-    const char *field;
+    const struct quota_scope *quota = &violation->scope;
+    owned(free) char *whose = quota_subject(quota);
+    const char *currency = request->core->pools[0].currency;
 
-    if (violation_is_temporary(violation)) {
+    if (violation->is_temporary) {
         refuse(request, id_of(proposal), "E_QUOTA", EX_TEMPFAIL, NULL,
-               full_text(proposal, violation, whose));
+               full_text(proposal, violation, whose, currency));
         return;
     }
-    bool is_selective = quota->limits.only.text;
+    bool is_selective = quota->rule->only.text;
     bool is_by_hand =
         !is_selective && quota_set_by_hand(request->core, quota->kind, quota->uid, quota->name);
     owned(free) char *rule =
-        is_selective ? text_format("quotas[%u] of ", quota->limits.rule) : NULL;
-    owned(free) char *text = limit_text(violation, whose, &field);
+        is_selective ? text_format("quotas[%u] of ", quota->rule->index) : NULL;
+    owned(free) char *text = limit_text(violation, whose, currency);
     owned(free) char *hint = extension_hint(request, violation);
-    refuse(request, id_of(proposal), "E_QUOTA", EX_DATAERR, field,
+    refuse(request, id_of(proposal), "E_QUOTA", EX_DATAERR, field_of(violation->limit),
            text_format("%s (%sscheduling.yaml, serial %" PRIu64 "%s)%s", text, rule ?: "",
                        request->core->quota_serial, is_by_hand ? ", overridden manually" : "",
                        hint ?: ""));
@@ -286,6 +292,6 @@ void refuse_violation(struct request *request, const struct proposal *proposal,
         break;
     case RULE_PARENT_BORDER:
     case RULE_PARENT_READ: refuse_parent(request, proposal, violation->rule); break;
-    default: refuse_quota(request, proposal, violation);
+    case RULE_QUOTA: refuse_quota(request, proposal, violation); break;
     }
 }

@@ -141,44 +141,14 @@ char *unknown_pool_text(const struct request *request, const char *noun, const c
 void refuse_violation(struct request *request, const struct proposal *proposal,
                       const struct violation *violation);
 
-/* ---- request_quota.c ---- */
-
-/* Of a job that names none, and at most what its fallback pool allows; 0: none. */
-int64_t quotas_default_limit_us(const struct core *core, const struct quota_party *party,
-                                const Wafer__JobSpec *spec);
-/* The highest priority that the job may have, also in its fallback pool; 0: any. */
-uint32_t quotas_max_priority(const struct core *core, const struct quota_party *party,
-                             const Wafer__JobSpec *spec);
-/* The priority of a job that names none. This and quotas_max_priority() ignore party->priority. */
-uint32_t quotas_default_priority(const struct core *core, const struct quota_party *party,
-                                 const Wafer__JobSpec *spec);
-char *quota_priority_text(const struct quota_limits *limits); /* NULL: no limit; the caller frees */
-Wafer__Quota *view_quota(const struct core *core, const struct quota *quota);
-/* What a quota and a queue show alike, those that there are. */
-#define VIEW_LIMITS(view, limits)                                                                  \
-    do {                                                                                           \
-        if ((limits)->systems != QUOTA_UNLIMITED)                                                  \
-            SET(view, systems_max, (limits)->systems);                                             \
-        if ((limits)->pending != QUOTA_UNLIMITED)                                                  \
-            SET(view, pending_max, (limits)->pending);                                             \
-        if ((limits)->array != QUOTA_UNLIMITED)                                                    \
-            SET(view, array_max, (limits)->array);                                                 \
-        if ((limits)->limit_max_us != INT64_MAX)                                                   \
-            SET(view, limit_max_s, (limits)->limit_max_us / SECOND_US);                            \
-        if ((limits)->limit_default_us)                                                            \
-            SET(view, limit_default_s, (limits)->limit_default_us / SECOND_US);                    \
-        (view)->priority_max = quota_priority_text(limits);                                        \
-    } while (0)
-void quotas_set_limit(Wafer__JobSpec *spec, int64_t limit_us); /* which has none */
-
 /* ---- request_plan.c ---- */
 
 /* Answer with what would become of a job of this spec in this state, which is PENDING. Takes
  * `resumption` (NULL: it would be handed in). */
 void answer_plan(struct request *request, ProtobufCBinaryData packed, const Wafer__JobState *state,
                  Wafer__Plan__Resumption *resumption);
-/* Whether a job that waits for a quota would start at `priority`, now or by preempting others. */
-bool plan_starts_at(struct core *core, const struct job *job, uint32_t priority);
+/* Whether a job that waits for a quota would start in `class`, now or by preempting others. */
+bool plan_starts_at(struct core *core, const struct job *job, struct job_class class);
 /* Of a job that would have to be stopped first; `next`: how it would go on then. */
 void answer_plan_of_running(struct request *request, const struct job *job,
                             const Wafer__JobState *next, Wafer__Plan__Resumption *resumption);

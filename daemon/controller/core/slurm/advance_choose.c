@@ -36,13 +36,9 @@ static bool has_plain_dependencies(const struct job *job)
  * storage quota, which counts only when full. */
 static bool has_quota(const struct job *job)
 {
-    job_foreach_limiting_quota (job, quota) {
-        bool is_metered =
-            quota->limits.system_us != INT64_MAX || quota->limits.budget_micro != INT64_MAX;
-        if (is_metered || quota_capacity(quota) != QUOTA_UNLIMITED ||
-            quota->meter.spent != METER_LEFT)
+    job_foreach_limiting_quota (job, quota)
+        if (quota->limit->measure != MEASURE_STORED || quota->meter.is_spent)
             return true;
-    }
     return false;
 }
 

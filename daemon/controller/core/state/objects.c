@@ -86,6 +86,7 @@ void job_state_copy(Wafer__JobState *to, const Wafer__JobState *from)
     to->last_save = from->last_save ? MESSAGE_COPY(from->last_save) : NULL;
     to->used = from->used ? MESSAGE_COPY(from->used) : NULL;
     to->data = from->data ? MESSAGE_COPY(from->data) : NULL;
+    to->job_class = from->job_class ? MESSAGE_COPY(from->job_class) : NULL;
 }
 
 /* spec_digest belongs to the spec. */
@@ -114,6 +115,7 @@ void job_state_done(Wafer__JobState *state)
     wafer__save_state__free_unpacked(state->last_save, NULL);
     wafer__used_state__free_unpacked(state->used, NULL);
     wafer__job_data__free_unpacked(state->data, NULL);
+    wafer__job_class__free_unpacked(state->job_class, NULL);
 }
 
 const Wafer__UsedState *job_used(const Wafer__JobState *state)
@@ -340,6 +342,11 @@ int64_t job_limit_left_us(const struct job *job)
     int64_t limit_us = job->spec->terms.limit_us;
 
     return limit_us ? limit_us - job_limit_used_us(job) : INT64_MAX;
+}
+
+int64_t job_quota_limit_us(const struct job *job)
+{
+    return job_used(&job->state)->is_replica ? 0 : job->spec->terms.limit_us ?: NO_LIMIT;
 }
 
 int64_t job_weight_micro(const struct job *job)

@@ -31,6 +31,7 @@
 #include "core/placement/sharing.h"
 #include "core/placement/turns.h"
 #include "core/serving/services.h"
+#include "core/usage/demand.h"
 #include "core/usage/meters.h"
 #include "core/usage/qos.h"
 #include "core/usage/quotas.h"
@@ -49,7 +50,8 @@
 #define KEY_KEPT_US  (24 * HOUR_US) /* after its job ended, or was changed, at least: ... */
 #define KEY_GRAIN_US HOUR_US        /* ... many are forgotten at once, by one record */
 
-struct hash {
+/* Packed, so that a job can use the rest of the last word. */
+struct __attribute__((packed, aligned(4))) hash {
     uint64_t words[4];
     uint32_t stale; /* place in hashes->stale, from 1; 0: the words are those of the object */
 };
@@ -89,6 +91,7 @@ struct spec {
     bool fit_is_known; /* live: admission has checked whether the model fits its pools */
     char *fit_warning; /* the result, or NULL */
     struct pace paces[2]; /* live: of its workload in the fallback pool, and at home */
+    struct known_demand demand; /* live */
     /* live, of named.c: what there is of those it names, as it was among so many systems */
     const struct system **named;
     size_t named_count, named_among;
@@ -115,47 +118,68 @@ struct quota_seat {
     struct job *job;
 };
 
-/* What one user, project or queue uses of what it may. */
+/* What one scope uses of one limit; see usage/quota_owners.h. Amounts are those of the limit. */
 struct quota {
-    enum quota_kind kind;
-    uid_t uid;              /* QUOTA_USER */
-    char *name;             /* QUOTA_PROJECT; of a queue: borrowed */
-    struct quota *next;     /* of a project with the same hash */
-    struct quota *further;  /* next quota of this user, project or queue; the first owns all */
-    bool counts_jobs;       /* the fields below count jobs instead of systems */
-    size_t accounts;        /* with jobs */
-    uint64_t pending;       /* jobs that wait or are held */
-    uint64_t running;       /* jobs that hold systems ... */
-    uint32_t used;          /* ... and how many */
-    int64_t weight_micro;   /* what those systems count as in usage */
-    uint32_t stopping;      /* the part of `used` that stopping jobs hold */
-    uint32_t admitted;      /* systems that those of `waiting` want ... */
-    uint32_t barred;        /* ... and those of them that are */
-    uint32_t moving;        /* what the claims of second places will add to `used` */
+    struct quota_scope scope;
+    const struct limit *limit;
+    struct quota *next;     /* of the same owner */
+    int64_t running;        /* jobs that hold systems */
+    int64_t used;           /* by the jobs that the measure counts; 0 if the limit is metered */
+    int64_t used_by_running;
+    int64_t stopping;       /* the part of `used` that stopping jobs hold */
+    int64_t admitted;       /* what those of `waiting` need that are not barred ... */
+    int64_t barred;         /* ... and those that are */
+    int64_t moving;         /* what the claims of second places will add to `used` */
     struct list waiting;    /* quota_seat->link, as they are considered */
     struct list parked;     /* job->parked_link, likewise */
     struct list *seated;    /* of `waiting`, where the last one came to be; or the list itself */
     struct list *shelved;   /* the same of `parked` */
-    uint32_t narrowest;     /* none of them wants less */
+    int64_t narrowest;      /* none of them needs less */
     struct list open_link;  /* core->open_quotas: there may be room again, or too little */
-    struct list meter_link; /* core->meters, if it has a window */
+    struct list meter_link; /* core->meters, if the limit is metered */
     struct meter meter;
-    int64_t cost_micro; /* of its systems in an hour */
-    struct quota_limits limits;
+    int64_t rate;              /* what the running jobs add to the meter in an hour */
     struct ration *rations[2]; /* as that of an array; the second for those whom windows bar */
 };
 
-/* How many systems or jobs the quota allows at once; may be QUOTA_UNLIMITED. */
-static inline uint32_t quota_capacity(const struct quota *quota)
+/* What running jobs may use at once. No job needs any of a metered limit. */
+static inline int64_t quota_capacity(const struct quota *quota)
 {
-    return quota->counts_jobs ? quota->limits.running : quota->limits.systems;
+    return limit_is_metered(quota->limit) ? 0 : quota->limit->most;
 }
 
-/* The quotas for the jobs of one priority in a struct account. Both lists end with NULL. */
-struct quota_lists {
-    struct quota **all;      /* NULL until the account has a job of this priority */
-    struct quota **limiting; /* those that count these jobs and can keep them from starting */
-    size_t limiting_count;
+static inline bool quota_lacks_budget(const struct quota *quota)
+{
+    return quota->meter.is_spent && quota->limit->resource == RESOURCE_COST;
+}
+
+/* A user or project that has jobs, or a queue. */
+struct quota_owner {
+    enum quota_kind kind;
+    uid_t uid;                /* QUOTA_USER */
+    char *name;               /* QUOTA_PROJECT; of a queue: borrowed */
+    struct quota_owner *next; /* of a project with the same hash */
+    struct list accounts;     /* owner_link->link, of those with jobs */
+    struct quota *quotas;
+};
+
+struct owner_link {
+    struct list link;
+    struct quota_owner *owner; /* NULL: the account has no project, no pool or no jobs */
+    struct account *account;
+};
+
+/* The jobs of one account with the same priority and QOS. Both lists end with NULL. */
+struct quota_class {
+    struct job_class class;
+    const struct pool *pool; /* NULL: the site no longer has it */
+    int64_t factor_micro;    /* of the QOS */
+    int64_t grace_max_us;
+    bool limits_time;          /* some limit depends on a job's time limit */
+    uint64_t pending, running; /* jobs that wait or are held; jobs that hold systems */
+    struct quota **all;
+    struct quota **limiting; /* those that can keep a job from starting */
+    size_t count, limiting_count;
 };
 
 /* Whose a timer of core->timers is: its `order`. */
@@ -171,11 +195,18 @@ struct checkpoint {
     unsigned failures;  /* it could not be committed, or read, for a cause that may pass */
 };
 
+/* The usage at one priority and QOS; see accounts.h. */
+struct day_part {
+    unsigned level;
+    char *qos; /* NULL: normal */
+    int64_t use[RESOURCES];
+};
+
 struct account_day {
-    int64_t day, system_us, cost_micro;
-    struct day_part {
-        int64_t system_us, cost_micro;
-    } parts[PRIORITY_LEVELS]; /* the entry for p2 stays zero; see accounts.h */
+    int64_t day;
+    int64_t use[RESOURCES]; /* as MEASURE_USED counts it */
+    struct day_part *parts; /* by level, then QOS */
+    size_t part_count;
     uint32_t failures;
     struct hash hash;
 };
@@ -192,8 +223,9 @@ struct account {
     /* live, or following from jobs */
     size_t jobs;
     uint64_t systems;
-    struct quota *quotas[QUOTA_KINDS];  /* those without `only`, or NULL; set while it has jobs */
-    struct quota_lists lists[PRIORITY_LEVELS];
+    struct owner_link owners[QUOTA_KINDS];
+    struct quota_class *classes;
+    size_t class_count;
     int64_t share, of_project, of_user; /* when scores were last computed; in millionths */
     struct list holders;                /* job->parked_link, of those that have systems */
 };
@@ -236,6 +268,8 @@ struct progress {                 /* live */
     uint64_t output_key;
     Wafer__Job__LastBackup last_backup; /* as in Progress; 0: none */
     struct job *job;
+    unsigned unsettled; /* checkpoints that are WRITING, WRITTEN, COMMITTED or DELETING */
+    uint16_t in_group;  /* of its systems, while those of a group are counted; else 0 */
     uint64_t listed;    /* the last report that listed it, as core->report_count counts them */
     uint32_t slow_left; /* the last system that it left for being slow; 0: none */
     uint64_t growth_warned_epoch; /* the latest in which attempt/growth.c has warned its owner */
@@ -279,21 +313,7 @@ struct progress {                 /* live */
 struct job {
     Wafer__JobState state; /* strings and arrays are owned; spec_digest points into `spec` */
     struct hash hash;
-    struct spec *spec;
-    struct array *array;     /* NULL: no element of one */
-    struct list array_link;  /* array->elements */
-    struct list checkpoints; /* checkpoint->link */
-    struct account *account;
-    struct schedule_entry entry;
-    /* pool->parked, pool->dormant, pool->stranded, array->parked or quota->parked; account->holders
-     */
-    struct list parked_link;
-    struct quota_seat *seats; /* one for each limiting quota, while it is admitted */
-    struct timer timer;
-    struct progress *progress; /* live; NULL before its first attempt: job_progress() */
-    unsigned unsettled;        /* checkpoints that are WRITING, WRITTEN, COMMITTED or DELETING */
-    uint16_t in_group;         /* of its systems, while those of a group are counted; else 0 */
-    unsigned level : 2;        /* the priority's index in account->lists */
+    uint16_t class_index; /* in account->classes: job_quotas() */
     bool admitted : 1;         /* by its quotas */
     bool is_barred : 1;        /* by windows, whatever is free: its quotas have room for others */
     bool lends : 1;            /* a later job borrowed its share of a quota: quotas.h */
@@ -307,13 +327,37 @@ struct job {
     bool awaits_lookup : 1; /* live: see lost_access.h */
     bool is_second_place : 1; /* it is a copy of a job: fallback/second_place.h */
     bool unsure : 1; /* in a replay: a record of it could not be read, and it is not isolated yet */
+    struct spec *spec;
+    struct array *array;     /* NULL: no element of one */
+    struct list array_link;  /* array->elements */
+    struct list checkpoints; /* checkpoint->link */
+    struct account *account;
+    struct schedule_entry entry;
+    /* pool->parked, pool->dormant, pool->stranded, array->parked or quota->parked; account->holders
+     */
+    struct list parked_link;
+    struct quota_seat *seats; /* one for each limiting quota, while it is admitted */
+    struct timer timer;
+    struct progress *progress; /* live; NULL before its first attempt: job_progress() */
 };
 /* A hundred thousand of them wait, and allocators have no size between this and 896 bytes. */
 _Static_assert(sizeof(struct job) <= 768, "a job that waits takes 128 bytes more");
 
-static inline const struct quota_lists *job_quotas(const struct job *job)
+/* Valid until the job's account gets another class. */
+static inline struct quota_class *job_quotas(const struct job *job)
 {
-    return &job->account->lists[job->level];
+    return &job->account->classes[job->class_index];
+}
+
+static inline uint32_t job_priority(const struct job *job)
+{
+    return job->state.job_class ? job->state.job_class->priority : job->spec->terms.priority;
+}
+
+/* NULL if no record has given the job a QOS; see job_class(). */
+static inline const char *job_stored_qos(const struct job *job)
+{
+    return job->state.job_class ? job->state.job_class->qos : NULL;
 }
 
 #define quotas_foreach(list, each)                                                                 \
@@ -426,6 +470,8 @@ struct pool {
     struct core *core; /* for the scheduler's questions */
     char *name, *platform, *currency;
     int64_t price_micro, mtbf_us;
+    int64_t prices[RESOURCES];     /* of an hour; see demand.h */
+    struct host_size largest_host; /* live */
     Wafer__Platform *figures;              /* NULL: nothing is estimated */
     int64_t between_failures_us, rated_us; /* live: of one system, as of then */
     int64_t checkpoint_bytes;              /* live: of the last that was written; 0: not known */
@@ -460,7 +506,7 @@ struct pool {
     struct supply widest; /* of one host; `free` is not kept: it follows connections too */
     uint64_t widest_sequence;
     int64_t widest_us;
-    struct quota quota;
+    struct quota_owner owner;
     struct supply reviewed;  /* `widest` when all its jobs were last looked at ... */
     size_t reviewed_systems; /* ... and `systems` */
     bool reviewed_stopped;   /* ... and `stopped` */
@@ -541,6 +587,7 @@ struct core {
     struct score_share *shares;
     size_t share_count;
     struct quota_policy quota_policy;
+    struct quota_policy overrides; /* the plain rules that `wafer quota set` has changed */
     uint64_t quota_serial;
     struct pool *pools;
     size_t pool_count;
@@ -584,8 +631,7 @@ struct core {
     size_t start_failure_count;
     struct list open_arrays;   /* array->open_link */
     bool has_failed_array;     /* an array may have reached its max_fails */
-    struct map user_quotas;    /* by uid */
-    struct map project_quotas; /* hash of its name -> the first such */
+    struct map owners[QUOTA_QUEUE]; /* of users by uid, and of projects by the hash of the name */
     struct list meters;        /* quota->meter_link */
     struct core_storage *storage;
     size_t storage_count;
@@ -682,6 +728,8 @@ Wafer__JobSpec *spec_moved_new(const struct core *core, const Wafer__JobSpec *sp
                                struct diag *diag);
 /* Of its time limit, before the attempt that goes on; INT64_MAX: it has no limit. */
 int64_t job_limit_left_us(const struct job *job);
+/* The whole time limit as quotas count it: NO_LIMIT if there is none, and 0 for a replica. */
+int64_t job_quota_limit_us(const struct job *job);
 /* The time of past attempts that counts towards the limit. */
 int64_t job_limit_used_us(const struct job *job);
 const Wafer__UsedState *job_used(const Wafer__JobState *state); /* never NULL */

@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/storing.h"
 #include "core/fallback/waiters.h"
@@ -42,8 +43,17 @@ static struct account *account_get(struct core *core, const char *project, uid_t
     return account;
 }
 
+static void day_done(struct account_day *day)
+{
+    for (size_t i = 0; i < day->part_count; i++)
+        free(day->parts[i].qos);
+    free(day->parts);
+}
+
 static void account_free(struct account *account)
 {
+    for (size_t i = 0; i < account->day_count; i++)
+        day_done(&account->days[i]);
     free(account->project);
     free(account->pool);
     free(account->days);
@@ -124,10 +134,46 @@ void account_leave(struct core *core, struct job *job)
 
 /* ---- days ---- */
 
+/* NULL if they are all 0. */
+static Wafer__ResourceTimes *times_of(const int64_t use[static RESOURCES], Wafer__ResourceTimes *ret)
+{
+    wafer__resource_times__init(ret);
+    ret->node_us = use[RESOURCE_NODES];
+    ret->gpu_us = use[RESOURCE_GPUS];
+    ret->cpu_us = use[RESOURCE_CPUS];
+    ret->memory_us = use[RESOURCE_MEMORY];
+    ret->job_us = use[RESOURCE_JOBS];
+    return ret->job_us ? ret : NULL;
+}
+
+static void load_use(int64_t use[static RESOURCES], int64_t system_us, int64_t cost_micro,
+                     const Wafer__ResourceTimes *times)
+{
+    use[RESOURCE_SYSTEMS] = system_us;
+    use[RESOURCE_COST] = cost_micro;
+    if (!times)
+        return;
+    use[RESOURCE_NODES] = times->node_us;
+    use[RESOURCE_GPUS] = times->gpu_us;
+    use[RESOURCE_CPUS] = times->cpu_us;
+    use[RESOURCE_MEMORY] = times->memory_us;
+    use[RESOURCE_JOBS] = times->job_us;
+}
+
 struct usage_state {
     Wafer__UsageState message;
-    Wafer__UsageState__Part parts[PRIORITY_LEVELS], *part_list[PRIORITY_LEVELS];
+    Wafer__ResourceTimes times;
+    struct part_state {
+        Wafer__UsageState__Part message;
+        Wafer__ResourceTimes times;
+    } *parts;
 };
+
+static void usage_state_donep(struct usage_state *state)
+{
+    free(state->message.parts);
+    free(state->parts);
+}
 
 static void usage_state(const struct account *account, const struct account_day *day,
                         struct usage_state *state)
@@ -139,31 +185,54 @@ static void usage_state(const struct account *account, const struct account_day 
     ret->uid = account->uid;
     ret->pool = account->pool;
     ret->day = day->day;
-    ret->system_us = day->system_us;
-    ret->cost_micro = day->cost_micro;
+    ret->system_us = day->use[RESOURCE_SYSTEMS];
+    ret->cost_micro = day->use[RESOURCE_COST];
+    ret->times = times_of(day->use, &state->times);
     if (day->failures)
         SET(ret, failures, day->failures);
-    ret->parts = state->part_list;
-    for (unsigned level = 0; level < PRIORITY_LEVELS; level++) {
-        if (!day->parts[level].system_us && !day->parts[level].cost_micro)
+    if (!day->part_count)
+        return;
+    state->parts = memory_new(day->part_count * sizeof(*state->parts));
+    ret->parts = memory_new(day->part_count * sizeof(*ret->parts));
+    for (size_t i = 0; i < day->part_count; i++) {
+        const int64_t *use = day->parts[i].use;
+        if (!use[RESOURCE_SYSTEMS] && !use[RESOURCE_COST] && !use[RESOURCE_JOBS])
             continue;
-        Wafer__UsageState__Part *part = ret->parts[ret->n_parts++] = &state->parts[level];
+        Wafer__UsageState__Part *part = ret->parts[ret->n_parts++] = &state->parts[i].message;
         wafer__usage_state__part__init(part);
-        part->level = level;
-        part->system_us = day->parts[level].system_us;
-        part->cost_micro = day->parts[level].cost_micro;
+        part->level = day->parts[i].level;
+        part->qos = day->parts[i].qos;
+        part->system_us = use[RESOURCE_SYSTEMS];
+        part->cost_micro = use[RESOURCE_COST];
+        part->times = times_of(use, &state->parts[i].times);
     }
 }
 
 /* After each change of a day. */
 static void rehash(struct core *core, struct account *account, struct account_day *day)
 {
-    struct usage_state state;
+    owned(usage_state_done) struct usage_state state = {};
 
-    if (day->system_us > account->most_day_us)
-        account->most_day_us = day->system_us;
+    if (day->use[RESOURCE_SYSTEMS] > account->most_day_us)
+        account->most_day_us = day->use[RESOURCE_SYSTEMS];
     usage_state(account, day, &state);
     hash_replace(core, &day->hash, &state.message.base);
+}
+
+static struct day_part *part_get(struct account_day *day, unsigned level, const char *qos)
+{
+    size_t at = 0;
+    int order = 1;
+
+    while (at < day->part_count && (order = (int)day->parts[at].level - (int)level
+                                                ?: strcmp(day->parts[at].qos ?: "", qos ?: "")) < 0)
+        at++;
+    if (order == 0)
+        return &day->parts[at];
+    day->parts = memory_resize(day->parts, day->part_count + 1, sizeof(*day->parts));
+    memmove(&day->parts[at + 1], &day->parts[at], (day->part_count++ - at) * sizeof(*day->parts));
+    day->parts[at] = (struct day_part){ .level = level, .qos = text_copy(qos) };
+    return &day->parts[at];
 }
 
 /* The days of an account rise; nearly always it is the last. */
@@ -188,8 +257,10 @@ static void forget_old(struct core *core, struct account *account)
     int64_t first = account->days[account->day_count - 1].day - ACCOUNT_DAYS + 1;
     size_t old = 0;
 
-    while (account->days[old].day < first)
-        hash_replace(core, &account->days[old++].hash, NULL);
+    for (; account->days[old].day < first; old++) {
+        hash_replace(core, &account->days[old].hash, NULL);
+        day_done(&account->days[old]);
+    }
     account->day_count -= old;
     memmove(account->days, account->days + old, account->day_count * sizeof(*account->days));
 }
@@ -202,7 +273,31 @@ static bool is_failure(const Wafer__JobState *next)
            next->cause != WAFER__CAUSE__LAUNCH_REFUSED;
 }
 
-/* Since when the current attempt has had the job's priority. */
+/* The class that the job is charged to. Only records decide it. */
+static struct job_class charged_class(const struct job *job)
+{
+    const char *qos = job_stored_qos(job);
+
+    return (struct job_class){ job_priority(job), qos && strcasecmp(qos, "normal") != 0 ? qos : NULL };
+}
+
+static bool is_remainder(struct job_class class)
+{
+    return !class.qos && priority_level(class.priority) == priority_level(PRIORITY_DEFAULT);
+}
+
+/* What the running job uses of a resource other than cost in `span_us`. */
+static int64_t use_in(const struct job *job, enum resource resource, int64_t span_us)
+{
+    if (resource == RESOURCE_SYSTEMS)
+        return job_system_us(job, span_us);
+    if (!job_used(&job->state)->has_nodes)
+        return 0;
+    const struct demand demand = demand_of_job(job, (uint32_t)job->state.n_systems);
+    return demand_use(&demand, resource, span_us);
+}
+
+/* Since when the current attempt has had the job's class. */
 static int64_t priority_since_us(const struct job *job)
 {
     int64_t since_us = job_used(&job->state)->priority_since_us;
@@ -212,7 +307,7 @@ static int64_t priority_since_us(const struct job *job)
 
 struct charge {
     int64_t from_us, until_us, cost_micro;
-    bool is_part; /* charge the day's entry for the job's priority, and not the day's total */
+    bool is_part; /* charge the day's entry for the job's class, and not the day's total */
     bool is_failure;
 };
 
@@ -220,6 +315,7 @@ static void add_charge(struct core *core, const struct job *job, struct charge c
 {
     int64_t from_us = charge.from_us, until_us = charge.until_us, cost_micro = charge.cost_micro;
     struct account *account = account_get(core, project_of(job), job->state.uid, pool_of(core, job));
+    const struct job_class class = charged_class(job);
     int64_t held_us = until_us - from_us, charged_micro = 0;
     int64_t last = day_of(until_us - 1), first = day_of(from_us);
     if (first < last - ACCOUNT_DAYS)
@@ -233,9 +329,11 @@ static void add_charge(struct core *core, const struct job *job, struct charge c
                                  ? cost_micro - charged_micro
                                  : (int64_t)((__int128)cost_micro * (end_us - start_us) / held_us);
         charged_micro += part_micro;
-        struct day_part *part = &day->parts[job->level];
-        *(charge.is_part ? &part->system_us : &day->system_us) += job_system_us(job, end_us - start_us);
-        *(charge.is_part ? &part->cost_micro : &day->cost_micro) += part_micro;
+        int64_t *use = charge.is_part ? part_get(day, priority_level(class.priority), class.qos)->use
+                                      : day->use;
+        for (enum resource resource = 0; resource < RESOURCES; resource++)
+            use[resource] +=
+                resource == RESOURCE_COST ? part_micro : use_in(job, resource, end_us - start_us);
         day->failures += number == last && charge.is_failure;
         rehash(core, account, day);
     }
@@ -252,7 +350,7 @@ void account_complete(const struct core *core, Wafer__Record *record)
     const Wafer__JobState *next = record->job_state;
     const struct job *job = core_job(core, next->id);
 
-    if (!job || !job_has_systems(job) || job->level == priority_level(PRIORITY_DEFAULT))
+    if (!job || !job_has_systems(job) || is_remainder(charged_class(job)))
         return;
     if (!job_state_has_systems(next->state))
         SET(record, priority_charge_micro, added_cost_micro(job, next));
@@ -290,13 +388,14 @@ void account_load(struct core *core, const Wafer__UsageState *state)
     struct account *account = account_get(core, state->project, state->uid, state->pool);
     struct account_day *day = day_get(account, state->day);
 
-    day->system_us = state->system_us;
-    day->cost_micro = state->cost_micro;
+    load_use(day->use, state->system_us, state->cost_micro, state->times);
     day->failures = state->has_failures ? state->failures : 0;
-    for (size_t i = 0; i < state->n_parts; i++)
-        if (state->parts[i]->level < PRIORITY_LEVELS)
-            day->parts[state->parts[i]->level] =
-                (struct day_part){ state->parts[i]->system_us, state->parts[i]->cost_micro };
+    for (size_t i = 0; i < state->n_parts; i++) {
+        const Wafer__UsageState__Part *part = state->parts[i];
+        if (part->level < PRIORITY_LEVELS)
+            load_use(part_get(day, part->level, part->qos)->use, part->system_us, part->cost_micro,
+                     part->times);
+    }
     rehash(core, account, day);
 }
 
@@ -307,7 +406,7 @@ int accounts_save(const struct core *core, account_emit_fn emit, void *userdata)
     for (struct account *account; (account = map_next(&core->accounts, &cursor));)
         for (; account; account = account->next)
             for (size_t i = 0; i < account->day_count; i++) {
-                struct usage_state state;
+                owned(usage_state_done) struct usage_state state = {};
                 usage_state(account, &account->days[i], &state);
                 int r = emit(userdata, &state.message);
                 if (r != 0)
@@ -318,139 +417,116 @@ int accounts_save(const struct core *core, account_emit_fn emit, void *userdata)
 
 /* ---- questions ---- */
 
-static void add_attempt(const struct core *core, const struct job *job, int64_t since_us,
-                        struct account_sum *sum)
+/* What the running attempt has used since then. */
+static __int128 attempt_use(const struct core *core, const struct job *job, enum resource resource,
+                            int64_t since_us)
 {
     int64_t from_us = job->state.granted_us > since_us ? job->state.granted_us : since_us;
     int64_t until_us = job_held_until_us(job, core->now_us);
     int64_t held_us = until_us - job->state.granted_us;
 
     if (held_us <= 0 || from_us >= until_us)
-        return;
-    sum->system_us += job_system_us(job, until_us - from_us);
-    sum->cost_micro += (__int128)attempt_cost(core, job, until_us) * (until_us - from_us) / held_us;
+        return 0;
+    if (resource != RESOURCE_COST)
+        return use_in(job, resource, until_us - from_us);
+    return (__int128)attempt_cost(core, job, until_us) * (until_us - from_us) / held_us;
 }
 
-/* What those who have systems now have used since then. */
-static void add_running(const struct core *core, const struct account *account, int64_t since_us,
-                        struct account_sum *sum)
+int64_t account_running_us(const struct core *core, const struct account *account)
 {
+    __int128 sum_us = 0;
+
     list_foreach (&account->holders, link)
-        add_attempt(core, CONTAINER_OF(link, struct job, parked_link), since_us, sum);
+        sum_us += attempt_use(core, CONTAINER_OF(link, struct job, parked_link), RESOURCE_SYSTEMS,
+                              INT64_MIN);
+    return (int64_t)sum_us;
 }
 
-/* Add the use at these priorities, which exclude p2, from the day `first` on. */
-static void add_parts(const struct core *core, const struct account *account, unsigned levels,
-                      int64_t first, struct account_sum *sum)
+/* If `only` has the remainder, the result is the total less the parts that it lacks. Otherwise it is
+ * the sum of the parts that it has. */
+static __int128 account_use(const struct core *core, const struct account *account,
+                            const struct quota_only *only, enum resource resource, int64_t since_us,
+                            int64_t until_us)
 {
-    for (unsigned level = 0; level < PRIORITY_LEVELS; level++) {
-        if (!(levels & 1U << level))
+    bool has_all = !only || (!only->levels && !only->qos.count);
+    bool has_remainder =
+        has_all || quota_only_has_class(only, (struct job_class){ PRIORITY_DEFAULT, NULL });
+    __int128 total = 0, parts = 0;
+
+    for (size_t i = account->day_count; i-- > 0 && account->days[i].day >= day_of(since_us);) {
+        const struct account_day *day = &account->days[i];
+        if (day->day * DAY_US >= until_us)
             continue;
-        for (size_t i = account->day_count; i-- > 0 && account->days[i].day >= first;) {
-            sum->system_us += account->days[i].parts[level].system_us;
-            sum->cost_micro += account->days[i].parts[level].cost_micro;
+        total += day->use[resource];
+        for (size_t n = 0; !has_all && n < day->part_count; n++) {
+            const struct job_class class = { priority_of_level(day->parts[n].level),
+                                             day->parts[n].qos };
+            if (quota_only_has_class(only, class) != has_remainder)
+                parts += day->parts[n].use[resource];
         }
     }
     list_foreach (&account->holders, link) {
         const struct job *job = CONTAINER_OF(link, struct job, parked_link);
-        int64_t since_us = priority_since_us(job);
-        if (levels & 1U << job->level)
-            add_attempt(core, job, since_us > first * DAY_US ? since_us : first * DAY_US, sum);
+        int64_t class_since_us = priority_since_us(job);
+        total += attempt_use(core, job, resource, since_us) - attempt_use(core, job, resource, until_us);
+        if (!has_all && quota_only_has_class(only, charged_class(job)) != has_remainder)
+            parts += attempt_use(core, job, resource, max_i64(class_since_us, since_us)) -
+                     attempt_use(core, job, resource, max_i64(class_since_us, until_us));
     }
+    /* An attempt may turn out to have ended before its part was charged. */
+    return !has_remainder ? parts : total > parts ? total - parts : 0;
 }
 
-static bool is_meant(const struct core *core, const struct account *account,
-                     const struct account_filter *filter)
+static bool is_meant(const struct account *account, const struct account_filter *filter)
 {
-    if ((filter->project && strcmp(filter->project, account->project) != 0) ||
-        (filter->pool && strcmp(filter->pool, account->pool) != 0) ||
-        (filter->pools_of && !quota_counts_pool(filter->pools_of, account->pool)) ||
-        (filter->of_user && filter->uid != account->uid) ||
-        (filter->only && !quota_only_has_pool(filter->only, account->pool)))
-        return false;
-    const struct pool *pool = filter->currency ? core_pool(core, account->pool) : NULL;
-    return !filter->currency || (pool && strcmp(pool->currency, filter->currency) == 0);
+    return (!filter->of_user || filter->uid == account->uid) &&
+           (!filter->project || strcmp(filter->project, account->project) == 0) &&
+           (!filter->pool || strcmp(filter->pool, account->pool) == 0) &&
+           (!filter->pools || names_allow(filter->pools, account->pool)) &&
+           (!filter->only || (names_allow(&filter->only->pools, account->pool) &&
+                              names_allow(&filter->only->projects, account->project)));
 }
 
-/* An attempt may turn out to have ended before its part was charged, so the result is at least 0. */
-static void subtract(struct account_sum *sum, const struct account_sum *part)
+__int128 accounts_use(const struct core *core, const struct account_filter *filter,
+                      enum resource resource, int64_t since_us)
 {
-    sum->system_us = sum->system_us > part->system_us ? sum->system_us - part->system_us : 0;
-    sum->cost_micro = sum->cost_micro > part->cost_micro ? sum->cost_micro - part->cost_micro : 0;
+    __int128 sum = 0;
+    size_t cursor = 0;
+
+    for (struct account *account; (account = map_next(&core->accounts, &cursor));)
+        for (; account; account = account->next)
+            if (is_meant(account, filter))
+                sum += account_use(core, account, filter->only, resource, day_of(since_us) * DAY_US,
+                                   INT64_MAX);
+    return sum;
 }
 
 struct account_sum accounts_sum(const struct core *core, const struct account_filter *filter,
                                 int64_t since_us)
 {
-    struct account_sum sum = { 0, 0, 0, 0 }, parts = sum;
-    int64_t first = day_of(since_us);
-    unsigned levels = filter->only ? filter->only->levels : 0;
-    /* With p2, the result is the total less the parts of the other priorities. */
-    bool has_remainder = levels & 1U << priority_level(PRIORITY_DEFAULT);
+    struct account_sum sum = { .system_us = accounts_use(core, filter, RESOURCE_SYSTEMS, since_us),
+                               .cost_micro = accounts_use(core, filter, RESOURCE_COST, since_us) };
     size_t cursor = 0;
 
     for (struct account *account; (account = map_next(&core->accounts, &cursor));)
         for (; account; account = account->next) {
-            if (!is_meant(core, account, filter))
+            if (!is_meant(account, filter))
                 continue;
-            for (size_t i = account->day_count; i-- > 0 && account->days[i].day >= first;) {
-                sum.system_us += account->days[i].system_us;
-                sum.cost_micro += account->days[i].cost_micro;
+            for (size_t i = account->day_count; i-- > 0 && account->days[i].day >= day_of(since_us);)
                 sum.failures += account->days[i].failures;
-            }
-            add_running(core, account, first * DAY_US, &sum);
             sum.systems += account->systems;
-            if (levels)
-                add_parts(core, account, has_remainder ? ~levels : levels, first, &parts);
         }
-    if (levels && !has_remainder)
-        return parts;
-    if (levels)
-        subtract(&sum, &parts);
     return sum;
 }
 
 struct account_sum account_between(const struct core *core, const struct account *account,
-                                   int64_t since_us, int64_t until_us)
+                                   const struct quota_only *only, int64_t since_us,
+                                   int64_t until_us)
 {
-    struct account_sum sum = { 0, 0, 0, 0 }, later = sum;
-
-    add_running(core, account, since_us, &sum);
-    add_running(core, account, until_us, &later);
-    sum.system_us -= later.system_us;
-    sum.cost_micro -= later.cost_micro;
-    for (size_t i = account->day_count; i-- > 0 && account->days[i].day >= day_of(since_us);)
-        if (account->days[i].day * DAY_US < until_us) {
-            sum.system_us += account->days[i].system_us;
-            sum.cost_micro += account->days[i].cost_micro;
-        }
-    return sum;
-}
-
-struct account_sum account_at_level(const struct core *core, const struct account *account,
-                                    unsigned level, int64_t since_us, int64_t until_us)
-{
-    bool is_remainder = level == priority_level(PRIORITY_DEFAULT);
-    unsigned levels = is_remainder ? ~(1U << level) : 1U << level;
-    struct account_sum parts = { 0, 0, 0, 0 }, later = parts;
-
-    add_parts(core, account, levels, day_of(since_us), &parts);
-    if (until_us < core->now_us)
-        add_parts(core, account, levels, day_of(until_us), &later);
-    subtract(&parts, &later);
-    if (!is_remainder)
-        return parts;
-    struct account_sum sum = account_between(core, account, since_us, until_us);
-    subtract(&sum, &parts);
-    return sum;
-}
-
-int64_t account_running_us(const struct core *core, const struct account *account)
-{
-    struct account_sum running = { 0, 0, 0, 0 };
-
-    add_running(core, account, INT64_MIN, &running);
-    return (int64_t)running.system_us;
+    return (struct account_sum){
+        .system_us = account_use(core, account, only, RESOURCE_SYSTEMS, since_us, until_us),
+        .cost_micro = account_use(core, account, only, RESOURCE_COST, since_us, until_us),
+    };
 }
 
 void accounts_check(const struct core *core)

@@ -4,9 +4,9 @@
  * when it gives its systems back, split over the days (of UTC) that it had them; what runs is added
  * when somebody asks. Days older than ACCOUNT_DAYS are dropped at the next charge.
  *
- * A day also has a part for each of p0, p1 and p3. The remainder counts as p2, and so includes all
- * usage that was charged before schema 11. A part is charged when an attempt ends or changes its
- * priority, so it can be ahead of the day's total while that attempt runs.
+ * A day also has a part for each priority and QOS, except p2 in the QOS normal. The remainder counts
+ * as that, and so includes all usage that was charged before schema 11. A part is charged when an
+ * attempt ends or changes its class, so it can be ahead of the day's total while that attempt runs.
  *
  * Invariants
  *   - a day of an account is an object of the durable state, which its own hash stands for; an
@@ -25,13 +25,12 @@
 #include <sys/types.h>
 
 #include "base/duration.h"
+#include "core/usage/quota_rules.h"
 #include "record.pb-c.h"
 
 struct account;
 struct core;
 struct job;
-struct quota_limits;
-struct quota_only;
 
 /* Rounds down, before 1970 too. */
 static inline int64_t day_of(int64_t us)
@@ -60,11 +59,11 @@ void accounts_free(struct core *core);
 
 /* What to add up; NULL or false: whatever it is. A project "" is that of jobs without one. */
 struct account_filter {
-    const char *project, *pool, *currency;
+    const char *project, *pool;
     bool of_user;
     uid_t uid;
-    const struct quota_limits *pools_of; /* only the pools that it counts */
-    const struct quota_only *only;       /* the time and cost count only at these priorities */
+    const struct strings *pools;
+    const struct quota_only *only;
 };
 
 struct account_sum {
@@ -77,12 +76,15 @@ struct account_sum {
 struct account_sum accounts_sum(const struct core *core, const struct account_filter *filter,
                                 int64_t since_us);
 
+/* The same for one resource, as MEASURE_USED counts it. */
+__int128 accounts_use(const struct core *core, const struct account_filter *filter,
+                      enum resource resource, int64_t since_us);
+
 /* The time and cost of one account, including running jobs. `since_us` is the start of a day, and
- * `until_us` is the start of a day or the current time. */
+ * `until_us` is the start of a day or the current time. Of `only`, which may be NULL, the
+ * priorities and the QOS count. */
 struct account_sum account_between(const struct core *core, const struct account *account,
-                                   int64_t since_us, int64_t until_us);
-/* The part of that at one priority_level(). */
-struct account_sum account_at_level(const struct core *core, const struct account *account,
-                                    unsigned level, int64_t since_us, int64_t until_us);
+                                   const struct quota_only *only, int64_t since_us,
+                                   int64_t until_us);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
-#include "base/timestamp.h"
+#include "base/minmax.h"
 #include "core/governance/users.h"
 #include "core/attempt/attempts.h"
 #include "core/state/state.h"
@@ -18,160 +18,109 @@
 
 /* ---- reading ---- */
 
-static bool is_metered(const struct quota_limits *limits)
-{
-    return limits->system_us != INT64_MAX || limits->budget_micro != INT64_MAX ||
-           limits->warn_micro != INT64_MAX || limits->storage_bytes;
-}
-
-static int64_t today_us(const struct core *core)
-{
-    return core->now_us / DAY_US * DAY_US;
-}
-
-static int64_t window_begin_us(uint32_t days, int64_t us)
-{
-    return us - ((int64_t)days - 1) * DAY_US;
-}
-
-/* The use in the window that ends with the day of `us`. With a currency it is for the
- * budget, which ignores `pools`. */
-static struct account_sum sum_of(const struct core *core, const struct quota *quota,
-                                 const char *currency, int64_t us)
-{
-    const struct account_filter filter = {
-        .project = quota->kind == QUOTA_PROJECT ? quota->name : NULL,
-        .pool = quota->kind == QUOTA_QUEUE ? quota->name : NULL,
-        .of_user = quota->kind == QUOTA_USER,
-        .uid = quota->uid,
-        /* All costs are in the site's currency, also those of pools that were removed. */
-        .currency = currency && strcmp(currency, core->pools[0].currency) != 0 ? currency : NULL,
-        .pools_of = currency ? NULL : &quota->limits,
-        .only = &quota->limits.only,
-    };
-
-    return accounts_sum(core, &filter,
-                        currency ? window_begin_us(quota->limits.budget_days, us)
-                                 : quota_hours_begin_us(&quota->limits, us));
-}
-
 static int64_t saturate(__int128 value)
 {
     return value > INT64_MAX ? INT64_MAX : (int64_t)value;
 }
 
-struct meter_reading meter_reading(const struct core *core, const struct quota *quota)
+static int64_t used_since(const struct core *core, const struct quota_scope *scope,
+                          const struct limit *limit, int64_t since_us)
 {
-    const struct quota_limits *limits = &quota->limits;
-    struct meter_reading reading = { 0, 0 };
+    const struct account_filter filter = {
+        .project = scope->kind == QUOTA_PROJECT ? scope->name : NULL,
+        .pool = scope->kind == QUOTA_QUEUE ? scope->name : NULL,
+        .of_user = scope->kind == QUOTA_USER,
+        .uid = scope->uid,
+        .pools = limit_follows_pools(limit) ? &scope->rule->pools : NULL,
+        .only = &scope->rule->only,
+    };
 
-    if (limits->system_us != INT64_MAX)
-        reading.system_us =
-            saturate(sum_of(core, quota, NULL, core->now_us).system_us);
-    if (limits->currency)
-        reading.cost_micro = saturate(
-            sum_of(core, quota, limits->currency, core->now_us).cost_micro);
-    return reading;
+    return saturate(accounts_use(core, &filter, limit->resource, since_us));
 }
 
-bool meter_is_spent(const struct core *core, const struct quota *quota)
+int64_t meter_reading(const struct core *core, const struct quota_scope *scope,
+                      const struct limit *limit)
 {
-    const struct meter_reading used = meter_reading(core, quota);
-
-    return used.system_us >= quota->limits.system_us || used.cost_micro >= quota->limits.budget_micro;
+    if (limit->measure == MEASURE_STORED)
+        return storage_used(core, scope);
+    return used_since(core, scope, limit, period_begin_us(&limit->period, core->now_us));
 }
 
-/* Nothing can be left over no earlier than this, at the most that is used in a microsecond or an
- * hour. */
-static int64_t used_up_us(const struct meter *meter, int64_t left, __int128 rate, int64_t span_us)
+bool meter_is_spent(const struct core *core, const struct quota_scope *scope,
+                    const struct limit *limit)
 {
-    if (left <= 0 || left == INT64_MAX || !rate)
+    if (limit->measure == MEASURE_STORED)
+        return storage_is_spent(core, scope);
+    const struct quota *quota = quota_find(core, scope, limit);
+    if (quota && quota->meter.due_us > core->now_us)
+        return quota->meter.is_spent;
+    return meter_reading(core, scope, limit) >= limit->most;
+}
+
+/* The earliest time at which `left` can be used up. */
+static int64_t used_up_us(const struct meter *meter, int64_t left)
+{
+    if (left <= 0 || left == NO_LIMIT || !meter->rate)
         return INT64_MAX; /* it is known, or does not come nearer */
-    return later_us(meter->read_us, saturate(((__int128)left * span_us + rate - 1) / rate));
+    return later_us(meter->read_us,
+                    saturate(((__int128)left * HOUR_US + meter->rate - 1) / meter->rate));
 }
 
 /* When it could be at something else than when it was read. */
 static void plan(struct core *core, struct quota *quota)
 {
     struct meter *meter = &quota->meter;
-    int64_t dues_us[] = {
-        used_up_us(meter, meter->hours_left_us, meter->weight_micro, WEIGHT_ONE),
-        used_up_us(meter, meter->soft_left_micro, meter->cost_micro, HOUR_US),
-        used_up_us(meter, meter->hard_left_micro, meter->cost_micro, HOUR_US),
-    };
+    int64_t bound_us = min_i64(used_up_us(meter, meter->left), used_up_us(meter, meter->soft_left));
 
-    meter->due_us = meter->read_us / DAY_US * DAY_US + DAY_US;
-    for (size_t i = 0; i < ELEMENTS(dues_us); i++)
-        if (dues_us[i] < meter->due_us)
-            meter->due_us = dues_us[i];
-    if (meter->due_us <= meter->read_us)
-        meter->due_us = meter->read_us + 1;
-    if (meter->due_us < core->meters_due_us)
-        core->meters_due_us = meter->due_us;
+    meter->due_us =
+        max_i64(min_i64(meter->read_us / DAY_US * DAY_US + DAY_US, bound_us), meter->read_us + 1);
+    core->meters_due_us = min_i64(core->meters_due_us, meter->due_us);
 }
 
-static int64_t left_of(int64_t limit, int64_t used)
+static int64_t left_of(int64_t bound, int64_t used)
 {
-    return limit == INT64_MAX ? INT64_MAX : limit - used;
+    return bound == NO_LIMIT ? NO_LIMIT : bound - used;
 }
 
 static void read_meter(struct core *core, struct quota *quota)
 {
-    const struct quota_limits *limits = &quota->limits;
-    const struct meter_reading reading = meter_reading(core, quota);
-    struct meter *meter = &quota->meter;
+    const struct limit *limit = quota->limit;
+    int64_t used = meter_reading(core, &quota->scope, limit);
 
-    *meter = (struct meter){
+    quota->meter = (struct meter){
+        .is_spent = limit->measure == MEASURE_STORED ? storage_is_spent(core, &quota->scope)
+                                                     : used >= limit->most,
+        .is_soft = used >= limit->warn,
         .read_us = core->now_us,
-        .hours_left_us = left_of(limits->system_us, reading.system_us),
-        .soft_left_micro = left_of(limits->warn_micro, reading.cost_micro),
-        .hard_left_micro = left_of(limits->budget_micro, reading.cost_micro),
-        .weight_micro = quota->weight_micro,
-        .cost_micro = quota->cost_micro,
+        .left = left_of(limit->most, used),
+        .soft_left = left_of(limit->warn, used),
+        .rate = quota->rate,
     };
-    meter->spent = storage_is_spent(core, quota) ? METER_STORAGE
-                   : meter->hard_left_micro <= 0 ? METER_BUDGET
-                   : meter->hours_left_us <= 0   ? METER_HOURS
-                                                 : METER_LEFT;
-    meter->is_soft = meter->soft_left_micro <= 0;
     plan(core, quota);
 }
 
 void meter_begin(struct core *core, struct quota *quota)
 {
     quota->meter = (struct meter){ .due_us = INT64_MIN };
-    if (!is_metered(&quota->limits))
+    if (!limit_is_metered(quota->limit))
         return;
     if (list_is_empty(&quota->meter_link))
         list_push_tail(&core->meters, &quota->meter_link);
     core->meters_due_us = INT64_MIN;
 }
 
-void meter_end(struct quota *quota)
-{
-    quota->meter = (struct meter){ .due_us = INT64_MIN };
-    list_remove(&quota->meter_link);
-}
-
 void meter_follow(struct core *core, struct quota *quota)
 {
-    struct meter *meter = &quota->meter;
-
-    if (list_is_empty(&quota->meter_link) || meter->due_us == INT64_MIN ||
-        (quota->weight_micro <= meter->weight_micro && quota->cost_micro <= meter->cost_micro))
+    if (quota->meter.due_us == INT64_MIN || quota->rate <= quota->meter.rate)
         return;
-    if (quota->weight_micro > meter->weight_micro)
-        meter->weight_micro = quota->weight_micro;
-    if (quota->cost_micro > meter->cost_micro)
-        meter->cost_micro = quota->cost_micro;
+    quota->meter.rate = quota->rate;
     plan(core, quota);
 }
 
 void meter_lower(struct core *core, struct quota *quota)
 {
-    if (list_is_empty(&quota->meter_link) || (!quota->meter.spent && !quota->meter.is_soft))
-        return;
-    quota->meter.due_us = core->meters_due_us = INT64_MIN;
+    if (quota->meter.is_spent || quota->meter.is_soft)
+        quota->meter.due_us = core->meters_due_us = INT64_MIN;
 }
 
 int64_t meters_next(const struct core *core)
@@ -179,48 +128,31 @@ int64_t meters_next(const struct core *core)
     return core->meters_due_us;
 }
 
-static int64_t left_then(int64_t limit, __int128 used)
-{
-    return limit == INT64_MAX ? INT64_MAX : saturate(limit - used);
-}
-
 struct meter_opening meter_opening(const struct core *core, const struct quota *quota)
 {
-    const struct quota_limits *limits = &quota->limits;
-    uint32_t days =
-        limits->system_days > limits->budget_days ? limits->system_days : limits->budget_days;
+    const struct period *period = &quota->limit->period;
+    int64_t renewal_us = period_renewal_us(period, core->now_us), most = quota->limit->most;
 
-    if (!quota->meter.spent)
+    if (!quota->meter.is_spent)
         return METER_OPEN;
-    /* Storage does not come back with time. */
-    for (uint32_t day = 1; day <= days && quota->meter.spent != METER_STORAGE; day++) {
-        int64_t us = today_us(core) + (int64_t)day * DAY_US;
-        bool is_renewed = limits->system_since_us > core->now_us && limits->system_since_us <= us;
-        int64_t hours_us = quota_is_allocation(limits) && !is_renewed ? core->now_us : us;
-        const struct meter_opening opening = {
-            us,
-            left_then(limits->system_us,
-                      sum_of(core, quota, NULL, hours_us).system_us),
-            left_then(limits->budget_micro,
-                      sum_of(core, quota, limits->currency, us).cost_micro),
-        };
-        if (opening.system_us > 0 && opening.cost_micro > 0)
-            return opening;
+    if (period_is_allocation(period))
+        return (struct meter_opening){ renewal_us && most ? renewal_us : INT64_MAX,
+                                       renewal_us ? most : 0 };
+    /* Storage has no days, because it does not come back with time. */
+    for (int64_t day = 1; day <= period->days; day++) {
+        int64_t us = (core->now_us / DAY_US + day) * DAY_US;
+        int64_t left =
+            most - used_since(core, &quota->scope, quota->limit, period_begin_us(period, us));
+        if (left > 0)
+            return (struct meter_opening){ us, left };
     }
-    return (struct meter_opening){ INT64_MAX, 0, 0 };
+    return (struct meter_opening){ INT64_MAX, 0 };
 }
 
-static void use(int64_t *left, __int128 used)
+void meter_opening_use(struct meter_opening *opening, int64_t rate, int64_t span_us)
 {
-    if (*left != INT64_MAX)
-        *left = saturate(*left > used ? *left - used : 0);
-}
-
-void meter_opening_use(struct meter_opening *opening, uint32_t systems, int64_t span_us,
-                       int64_t price_micro)
-{
-    use(&opening->system_us, (__int128)span_us * systems);
-    use(&opening->cost_micro, (__int128)span_us * systems * price_micro / HOUR_US);
+    if (opening->left != NO_LIMIT)
+        opening->left -= min_i64(opening->left, saturate((__int128)rate * span_us / HOUR_US));
 }
 
 /* ---- what quotas are at ---- */
@@ -312,11 +244,11 @@ void quota_state_change(struct core *core, const Wafer__QuotaState *next)
     hash_replace(core, &level->hash, &level->state.base);
 }
 
-static Wafer__QuotaState__Level level_of(const struct meter *meter)
+static Wafer__QuotaState__Level level_of(const struct quota *quota)
 {
-    return meter->spent     ? WAFER__QUOTA_STATE__LEVEL__SPENT
-           : meter->is_soft ? WAFER__QUOTA_STATE__LEVEL__SOFT
-                            : WAFER__QUOTA_STATE__LEVEL__WITHIN;
+    return quota->meter.is_spent  ? WAFER__QUOTA_STATE__LEVEL__SPENT
+           : quota->meter.is_soft ? WAFER__QUOTA_STATE__LEVEL__SOFT
+                                  : WAFER__QUOTA_STATE__LEVEL__WITHIN;
 }
 
 static char *subject(const struct core *core, enum quota_kind kind, uid_t uid, const char *name,
@@ -329,68 +261,42 @@ static char *subject(const struct core *core, enum quota_kind kind, uid_t uid, c
     return text_format("%s%s", party, only ?: "");
 }
 
-static char *subject_of(const struct core *core, const struct quota *quota)
+static char *subject_of(const struct core *core, const struct quota_scope *scope)
 {
-    return subject(core, quota->kind, quota->uid, quota->name, quota->limits.only.text);
+    return subject(core, scope->kind, scope->uid, scope->name, scope->rule->only.text);
 }
 
-static const char *plural(uint32_t count)
+static char *period_text(const struct period *period, int64_t now_us)
 {
-    return count == 1 ? "" : "s";
+    owned(free) char *date = period_date_text(period_begin_us(period, now_us));
+
+    if (period_has_date(period, now_us))
+        return text_format("since %s", date);
+    return text_format("in %u day%s", period->days, period->days == 1 ? "" : "s");
 }
 
-static void add_money(struct buffer *text, int64_t micro)
+char *meter_text(const struct core *core, const struct quota_scope *scope, const struct limit *limit)
 {
-    owned(free) char *amount = hundredths_text(micro);
-
-    buffer_append_text(text, amount);
-}
-
-char *meter_budget_text(const struct core *core, const struct quota *quota)
-{
-    const struct quota_limits *limits = &quota->limits;
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    int64_t used = meter_reading(core, scope, limit);
+    bool is_cost = limit->resource == RESOURCE_COST;
 
-    add_money(&text, meter_reading(core, quota).cost_micro);
-    if (limits->budget_micro != INT64_MAX) {
-        buffer_append_text(&text, " of ");
-        add_money(&text, limits->budget_micro);
+    if (limit->measure == MEASURE_STORED) {
+        owned(free) char *stored = quota_use_text(core, limit, used);
+        return text_format("%s are used", stored);
     }
-    buffer_format(&text, " %s spent in %u day%s", limits->currency, limits->budget_days,
-                  plural(limits->budget_days));
-    if (quota->meter.spent != METER_BUDGET && limits->warn_micro != INT64_MAX) {
-        buffer_append_text(&text, ", with a warning threshold of ");
-        add_money(&text, limits->warn_micro);
-    }
+    owned(free) char *period = period_text(&limit->period, core->now_us);
+    bool is_spent = used >= limit->most;
+    buffer_append_text(&text,
+                       limit_amount_text(limit, is_spent && !is_cost ? used - used % HOUR_US : used).text);
+    if (limit->most != NO_LIMIT)
+        buffer_format(&text, " of %s", limit_amount_text(limit, limit->most).text);
+    buffer_format(&text, " %s %s %s", limit_unit_text(limit, core->pools[0].currency).text,
+                  is_cost ? "spent" : "used", period);
+    if (!is_spent && limit->warn != NO_LIMIT)
+        buffer_format(&text, ", with a warning threshold of %s",
+                      limit_amount_text(limit, limit->warn).text);
     return buffer_text(&text);
-}
-
-char *meter_since_text(const struct quota_limits *limits)
-{
-    char text[TIMESTAMP_TEXT_SIZE];
-
-    timestamp_format(limits->system_since_us, text);
-    return limits->system_since_us ? text_copy_length(text, strcspn(text, "T")) : NULL;
-}
-
-char *meter_text(const struct core *core, const struct quota *quota)
-{
-    const struct quota_limits *limits = &quota->limits;
-
-    if (quota->meter.spent == METER_STORAGE) {
-        owned(free) char *used = storage_text(core, quota);
-        return text_format("%s are used", used);
-    }
-    if (quota->meter.spent == METER_BUDGET)
-        return meter_budget_text(core, quota);
-    owned(free) char *since = meter_since_text(limits);
-    owned(free) char *period =
-        since && quota_hours_begin_us(limits, core->now_us) == limits->system_since_us
-            ? text_format("since %s", since)
-            : text_format("in %u day%s", limits->system_days, plural(limits->system_days));
-    return text_format("%lld of %lld system-hours used %s",
-                       (long long)(meter_reading(core, quota).system_us / HOUR_US),
-                       (long long)(limits->system_us / HOUR_US), period);
 }
 
 static void record_level(struct core *core, Wafer__QuotaState *next, const char *what)
@@ -405,17 +311,22 @@ static void record_level(struct core *core, Wafer__QuotaState *next, const char 
     core_record(core, &record);
 }
 
-/* Once for each change of what it is at. */
-static void tell(struct core *core, const struct quota *quota)
+/* The level of a scope is the highest of its quotas, of which this is the first. */
+static void tell(struct core *core, const struct quota *first)
 {
-    Wafer__QuotaState next = quota_state(core, quota->kind, quota->uid, quota->name, quota->limits.only.text);
+    const struct quota_scope *scope = &first->scope;
+    const struct quota *worst = first;
 
-    if (next.level == level_of(&quota->meter))
+    for (const struct quota *quota = first; quota && quota->scope.rule == scope->rule;
+         quota = quota->next)
+        worst = level_of(quota) > level_of(worst) ? quota : worst;
+    Wafer__QuotaState next =
+        quota_state(core, scope->kind, scope->uid, scope->name, scope->rule->only.text);
+    if (next.level == level_of(worst))
         return;
-    next.level = level_of(&quota->meter);
-    owned(free) char *what = quota->meter.spent     ? meter_text(core, quota)
-                             : quota->meter.is_soft ? meter_budget_text(core, quota)
-                                                    : text_copy("within its quota again");
+    next.level = level_of(worst);
+    owned(free) char *what =
+        next.level ? meter_text(core, scope, worst->limit) : text_copy("within its quota again");
     record_level(core, &next, what);
 }
 
@@ -432,23 +343,25 @@ static void forget_sets(struct core *core)
     }
 }
 
+/* The metered limits of a rule come first. */
+static bool is_metered(const struct quota_rule *rule)
+{
+    return rule->limit_count && limit_is_metered(rule->limits);
+}
+
 static bool has_metered_rule(const struct core *core, const Wafer__QuotaState *state)
 {
-    if (state->only) {
-        struct quota_walk walk = quota_selective_rules(core, (enum quota_kind)state->kind, state->uid, state->name);
-        for (const struct quota_rule *rule; (rule = quota_walk_next(&walk));)
-            if (strcmp(rule->limits.only.text, state->only) == 0)
-                return is_metered(&rule->limits);
+    enum quota_kind kind = (enum quota_kind)state->kind;
+    struct quota_walk walk = quota_selective_rules(core, kind, state->uid, state->name);
+
+    if (kind == QUOTA_QUEUE && !core_pool(core, state->name))
         return false;
-    }
-    const struct quota_party party = {
-        .uid = state->uid,
-        .project = state->kind == WAFER__QUOTA__KIND__PROJECT ? state->name : NULL,
-        .pool = state->kind == WAFER__QUOTA__KIND__QUEUE ? core_pool(core, state->name) : NULL,
-    };
-    struct quota_limits limits[QUOTA_KINDS];
-    quotas_limits(core, &party, limits);
-    return is_metered(&limits[state->kind]);
+    if (!state->only)
+        return is_metered(quota_plain_scope(core, kind, state->uid, state->name).rule);
+    for (const struct quota_rule *rule; (rule = quota_walk_next(&walk));)
+        if (strcmp(rule->only.text, state->only) == 0)
+            return is_metered(rule);
+    return false;
 }
 
 /* What rules that are gone have left behind. */
@@ -465,36 +378,41 @@ static void forget_levels(struct core *core)
 
 void meters_read(struct core *core)
 {
+    owned(free) const struct quota **read = NULL;
+    size_t count = 0, capacity = 0;
+
     if (core->now_us < core->meters_due_us || core->journal_full)
         return; /* with a full journal nothing starts */
     core->meters_due_us = INT64_MAX;
     list_foreach (&core->meters, link) {
         struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
         if (quota->meter.due_us > core->now_us) {
-            plan(core, quota);
+            core->meters_due_us = min_i64(core->meters_due_us, quota->meter.due_us);
             continue;
         }
-        enum meter_spent before = quota->meter.spent;
+        bool was_spent = quota->meter.is_spent;
         read_meter(core, quota);
-        if (quota->meter.spent != before)
+        if (quota->meter.is_spent != was_spent)
             quota_reopen(core, quota);
-        core->pass_wanted |= quota->meter.spent && !before && quota->running; /* meters_enforce() */
-        tell(core, quota);
+        /* for meters_enforce() */
+        core->pass_wanted |= quota->meter.is_spent && !was_spent && quota->running;
+        ARRAY_RESERVE(read, count, capacity);
+        read[count++] = quota;
     }
+    for (size_t i = 0; i < count; i++)
+        tell(core, quota_find(core, &read[i]->scope, read[i]->scope.rule->limits));
     forget_sets(core);
     forget_levels(core);
 }
 
-/* The quota whose hard limit the running job is exceeding, or NULL. */
-static const struct quota *overrun_by(const struct core *core, const struct job *job)
+/* The spent quota that the running job is adding to, or NULL. */
+static const struct quota *overrun_by(const struct job *job)
 {
-    job_foreach_quota (job, quota) {
-        if (quota->meter.spent &&
-            ((quota->meter.spent == METER_STORAGE && storage_stops(job)) ||
-             (quota->meter.hours_left_us <= 0 && quota_counts(quota, job)) ||
-             (quota->meter.hard_left_micro <= 0 && attempt_price(core, job))))
+    job_foreach_limiting_quota (job, quota)
+        if (quota->meter.is_spent && (quota->limit->measure == MEASURE_STORED
+                                          ? storage_stops(job)
+                                          : quota_rate(quota, job) > 0))
             return quota;
-    }
     return NULL;
 }
 
@@ -504,15 +422,16 @@ static void enforce_on(struct core *core, const struct host *host)
         system_foreach_job (CONTAINER_OF(link, struct system, host_link), job) {
             if (job->state.state == WAFER__JOB__STATE__STOPPING)
                 continue;
-            const struct quota *quota = overrun_by(core, job);
+            const struct quota *quota = overrun_by(job);
             if (!quota)
                 continue;
-            owned(free) char *whose = subject_of(core, quota);
+            enum resource resource = quota->limit->resource;
+            owned(free) char *whose = subject_of(core, &quota->scope);
             owned(free) char *text =
-                text_format("%s reached its %s", whose,
-                            quota->meter.spent == METER_BUDGET    ? "hard budget"
-                            : quota->meter.spent == METER_STORAGE ? "storage quota"
-                                                                  : "limit of system-hours");
+                resource == RESOURCE_COST      ? text_format("%s reached its hard budget", whose)
+                : resource == RESOURCE_STORAGE ? text_format("%s reached its storage quota", whose)
+                                               : text_format("%s reached its limit of %s", whose,
+                                                             limit_unit_text(quota->limit, "").text);
             attempt_stop(core, job, WAFER__CAUSE__BUDGET, false, job_grace_us(job), text, NULL);
         }
 }
@@ -523,7 +442,7 @@ void meters_enforce(struct core *core)
 
     list_foreach (&core->meters, link) {
         const struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
-        any |= quota->meter.spent && quota->running;
+        any |= quota->meter.is_spent && quota->running;
     }
     /* After a restart, wait for each host's report: its jobs may have ended long ago. */
     for (size_t i = 0; any && i < core->host_count; i++)
@@ -533,86 +452,62 @@ void meters_enforce(struct core *core)
 
 /* ---- telling who hands a job in ---- */
 
-static char *warning_of(const struct core *core, const struct quota *quota)
+/* A warning if the need exceeds what is left of the limit; otherwise NULL. */
+static char *overrun_text(const struct core *core, const struct quota_scope *scope,
+                          const struct limit *limit, int64_t need)
 {
-    if (!quota->meter.is_soft)
-        return NULL;
-    owned(free) char *whose = subject_of(core, quota);
-    owned(free) char *what = meter_budget_text(core, quota);
-    return text_format("%s: %s", whose, what);
-}
+    int64_t left = need ? left_of(limit->most, meter_reading(core, scope, limit)) : 0;
 
-/* A warning if the need exceeds what is left of the quota; otherwise NULL. */
-static char *overrun_text(const struct core *core, const struct quota *quota,
-                          const struct meter_reading *need)
-{
-    const struct quota_limits *limits = &quota->limits;
-    const struct meter_reading used = meter_reading(core, quota);
-    int64_t needed = need->cost_micro, left = left_of(limits->budget_micro, used.cost_micro);
-    const char *unit = limits->currency;
-
-    if (!needed || needed <= left) {
-        left = left_of(limits->system_us, used.system_us);
-        if (need->system_us <= left)
-            return NULL;
-        needed = need->system_us / (HOUR_US / SECOND_US); /* millionths of an hour */
-        left /= HOUR_US / SECOND_US;
-        unit = "system-hours";
-    }
-    if (left <= 0 && limits->warn_micro != INT64_MAX && unit == limits->currency)
-        return NULL; /* meter_warning() says so */
-    owned(free) char *needed_text = hundredths_text(needed);
-    owned(free) char *left_text = hundredths_text(left > 0 ? left : 0);
-    owned(free) char *whose = subject_of(core, quota);
+    if (need <= left || !need || (left <= 0 && limit->warn != NO_LIMIT))
+        return NULL; /* in the last case, meter_warning() says so */
+    owned(free) char *need_text = hundredths_text(limit_micro(limit, need));
+    owned(free) char *left_text = hundredths_text(limit_micro(limit, max_i64(left, 0)));
+    owned(free) char *whose = subject_of(core, scope);
     return text_format("the job may use up to %s %s, but %s has %s left; running jobs are stopped "
                        "when that is spent",
-                       needed_text, unit, whose, left_text);
+                       need_text, limit_unit_text(limit, core->pools[0].currency).text, whose,
+                       left_text);
 }
 
-static char *full_storage_text(const struct core *core, const struct quota *quota)
+static char *full_storage_text(const struct core *core, const struct quota_scope *scope)
 {
-    if (!storage_is_spent(core, quota))
+    if (!storage_is_spent(core, scope))
         return NULL;
-    owned(free) char *whose = subject_of(core, quota);
-    owned(free) char *used = storage_text(core, quota);
+    owned(free) char *whose = subject_of(core, scope), *used = storage_text(core, scope);
     return text_format("%s has used %s, so the job waits; free storage with "
                        "'wafer ckpt prune --all ID'",
                        whose, used);
 }
 
 char *meter_overrun_warning(const struct core *core, const struct quota_party *party,
-                            const struct job_terms *terms, uint32_t systems, uint64_t job_count)
+                            const struct job_terms *terms, const struct demand *demand,
+                            uint64_t job_count)
 {
-    int64_t system_us = saturate((__int128)terms->limit_us * systems);
-    int64_t cost_micro = saturate((__int128)system_us * party->pool->price_micro / HOUR_US);
-    struct quota_terms selected[JOB_RULES_MAX];
-    char *warning = NULL;
-
-    if (terms->max_cost_micro && terms->max_cost_micro < cost_micro)
-        cost_micro = terms->max_cost_micro;
-    const struct meter_reading need = { saturate((__int128)system_us * job_count),
-                                        saturate((__int128)cost_micro * job_count) };
-    for (size_t i = 0, count = quotas_select(core, party, selected); i < count && !warning; i++) {
-        if (!is_metered(&selected[i].limits))
-            continue;
-        /* A party without jobs has no quota object. */
-        const struct quota quota = { .kind = selected[i].kind,
-                                     .uid = selected[i].uid,
-                                     .limits = selected[i].limits,
-                                     .name = (char *)selected[i].name };
-        warning = full_storage_text(core, &quota);
-        if (!warning && system_us)
-            warning = overrun_text(core, &quota, &need);
-    }
-    return warning;
+    party_foreach_scope (core, party, each)
+        scope_foreach_limit (&each.scope, party->pool, limit) {
+            char *warning = NULL;
+            if (limit->measure == MEASURE_STORED) {
+                warning = full_storage_text(core, &each.scope);
+            } else if (limit->measure == MEASURE_USED) {
+                int64_t need = demand_use(demand, limit->resource, terms->limit_us);
+                if (limit->resource == RESOURCE_COST && terms->max_cost_micro)
+                    need = min_i64(need, terms->max_cost_micro);
+                warning = overrun_text(core, &each.scope, limit, saturate((__int128)need * job_count));
+            }
+            if (warning)
+                return warning;
+        }
+    return NULL;
 }
 
 char *meter_warning(const struct core *core, const struct job *job)
 {
-    job_foreach_quota (job, quota) {
-        char *warning = warning_of(core, quota);
-        if (warning)
-            return warning;
+    job_foreach_limiting_quota (job, quota) {
+        if (!quota->meter.is_soft)
+            continue;
+        owned(free) char *whose = subject_of(core, &quota->scope);
+        owned(free) char *what = meter_text(core, &quota->scope, quota->limit);
+        return text_format("%s: %s", whose, what);
     }
     return NULL;
 }

@@ -4,45 +4,58 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "base/memory.h"
 #include "core/state/state.h"
 
 void core_set_qos(struct core *core, const Wafer__Scheduling *file)
 {
-    struct qos_names *names = &core->qos;
+    struct qos_names names;
 
-    names->count = file ? file->n_qos : 0;
-    for (size_t i = 0; file && i < names->count; i++) {
-        snprintf(names->items[i].name, sizeof(names->items[i].name), "%s", file->qos[i]->key);
-        priority_parse(file->qos[i]->value, &names->items[i].priority, NULL);
+    memset(&names, 0, sizeof(names));
+    names.count = file ? file->n_qos : 0;
+    for (size_t i = 0; file && i < names.count; i++) {
+        const Wafer__Qos *qos = file->qos[i];
+        snprintf(names.items[i].name, sizeof(names.items[i].name), "%s", qos->name);
+        priority_parse(qos->priority, &names.items[i].priority, NULL);
+        names.items[i].factor_micro = qos->factor ? qos->factor->micro : WEIGHT_ONE;
     }
+    bool is_new = memcmp((const char *)&names, (const char *)&core->qos, sizeof(names)) != 0;
+    memcpy(&core->qos, &names, sizeof(names));
+    if (is_new)
+        quotas_renew(core);
 }
 
-uint32_t qos_priority(const struct qos_names *names, const char *name)
+const struct qos *qos_find(const struct qos_names *names, const char *name)
 {
     for (size_t i = 0; name && i < names->count; i++)
         if (strcasecmp(names->items[i].name, name) == 0)
-            return names->items[i].priority;
-    return 0;
+            return &names->items[i];
+    return NULL;
+}
+
+int64_t qos_factor_micro(const struct qos_names *names, const char *name)
+{
+    const struct qos *qos = qos_find(names, name ?: "normal");
+
+    return qos ? qos->factor_micro : WEIGHT_ONE;
 }
 
 bool qos_is_known(const struct qos_names *names, const char *name)
 {
-    return qos_priority(names, name) || (names->count && strcasecmp(name, "normal") == 0);
+    return qos_find(names, name) || (names->count && strcasecmp(name, "normal") == 0);
 }
 
-const char *qos_of_job(const struct qos_names *names, uint32_t priority, const char *asked)
+const char *qos_of_priority(const struct qos_names *names, uint32_t priority, const char *asked)
 {
-    static const char *const levels[PRIORITY_LEVELS] = { "p0", "p1", "p2", "p3" };
-    const char *found = NULL;
+    const struct qos *preferred[] = { qos_find(names, asked), qos_find(names, "normal") };
 
-    for (size_t i = 0; i < names->count; i++) {
-        const char *name = names->items[i].name;
-        bool is_asked = asked && strcasecmp(name, asked) == 0;
-        if (names->items[i].priority == priority && (!found || is_asked))
-            found = name;
-    }
-    /* "normal" would be wrong if it is the name of another priority. */
-    return found ?: qos_priority(names, "normal") ? levels[priority_level(priority)] : NULL;
+    for (size_t i = 0; i < ELEMENTS(preferred); i++)
+        if (preferred[i] && preferred[i]->priority == priority)
+            return preferred[i]->name;
+    for (size_t i = 0; i < names->count; i++)
+        if (names->items[i].priority == priority)
+            return names->items[i].name;
+    return NULL;
 }
 
 char *qos_unknown_text(const struct qos_names *names, const char *name)

@@ -1,150 +1,130 @@
 #include "core/usage/quota_rules.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
-#include "base/duration.h"
 #include "base/memory.h"
-#include "base/timestamp.h"
-#include "model/limits.h"
+#include "base/minmax.h"
 
 /* ---- limits ---- */
 
-/* An empty list has every pool. */
-static bool has_pool(char *const *pools, size_t count, const char *pool)
+/* Where the limit is or belongs in the rule. */
+static size_t place_of(const struct quota_rule *rule, enum measure measure, enum resource resource)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(pools[i], pool) == 0)
-            return true;
-    return !count;
+    size_t at = 0;
+
+    while (at < rule->limit_count &&
+           (rule->limits[at].measure < measure ||
+            (rule->limits[at].measure == measure && rule->limits[at].resource < resource)))
+        at++;
+    return at;
 }
 
-bool quota_counts_pool(const struct quota_limits *limits, const char *pool)
+struct limit rule_limit(const struct quota_rule *rule, enum measure measure, enum resource resource)
 {
-    return has_pool(limits->pools, limits->pool_count, pool);
+    size_t at = place_of(rule, measure, resource);
+
+    return at < rule->limit_count && limit_is(&rule->limits[at], measure, resource)
+               ? rule->limits[at]
+               : limit_open(measure, resource);
 }
 
-bool quota_window_fits(const Wafer__Duration *window)
+struct limit *rule_limit_get(struct quota_rule *rule, enum measure measure, enum resource resource)
 {
-    return window->us % DAY_US == 0 && window->us <= (int64_t)ACCOUNT_DAYS * DAY_US;
-}
+    size_t at = place_of(rule, measure, resource);
+    struct limit *limit = &rule->limits[at];
 
-/* A date, or a timestamp at midnight UTC. Negative if the text is neither. */
-static int64_t parse_day_us(const char *text)
-{
-    owned(free) char *midnight = text_format("%sT00:00:00Z", text);
-    struct diag diag;
-    int64_t us;
-
-    if (timestamp_parse(midnight, &us, &diag) < 0 && timestamp_parse(text, &us, &diag) < 0)
-        return -1;
-    return us % DAY_US ? -1 : us;
-}
-
-char *quota_hours_error(const Wafer__SystemHours *hours)
-{
-    if (!hours->window && !hours->since)
-        return text_copy("requires window, since or both");
-    if (hours->window && !quota_window_fits(hours->window))
-        return text_format("the window must be a whole number of days, at most %d", ACCOUNT_DAYS);
-    if (hours->since && parse_day_us(hours->since) < 0)
-        return text_format(
-            "since must be a date such as 2026-10-01, not '%.40s'; usage is kept by UTC day",
-            hours->since);
-    return NULL;
-}
-
-int64_t quota_hours_begin_us(const struct quota_limits *limits, int64_t us)
-{
-    int64_t begin_us = (us / DAY_US - limits->system_days + 1) * DAY_US;
-    int64_t since_us = limits->system_since_us;
-
-    return since_us > begin_us && since_us <= us ? since_us : begin_us;
-}
-
-bool quota_is_allocation(const struct quota_limits *limits)
-{
-    return limits->system_since_us && limits->system_days == ACCOUNT_DAYS;
-}
-
-bool quota_allows_size(const struct quota_limits *limits, uint32_t systems)
-{
-    return systems >= limits->job_systems_min && systems <= limits->job_systems_max;
-}
-
-void quota_limits_take(struct quota_limits *limits, const Wafer__QuotaRule *rule)
-{
-    if (rule->has_systems)
-        limits->systems = rule->systems;
-    if (rule->has_running)
-        limits->running = rule->running;
-    if (rule->has_pending)
-        limits->pending = rule->pending;
-    if (rule->has_array)
-        limits->array = rule->array;
-    if (rule->has_submitted)
-        limits->submitted = rule->submitted;
-    if (rule->has_min_systems)
-        limits->job_systems_min = rule->min_systems;
-    if (rule->has_max_systems)
-        limits->job_systems_max = rule->max_systems;
-    if (rule->max_grace)
-        limits->grace_max_us = rule->max_grace->us;
-    if (rule->min_limit)
-        limits->limit_min_us = rule->min_limit->us;
-    if (rule->max_limit)
-        limits->limit_max_us = rule->max_limit->us;
-    if (rule->default_limit)
-        limits->limit_default_us = rule->default_limit->us;
-    if (rule->max_priority)
-        limits->priority_max = rule->max_priority->value;
-    if (rule->default_priority)
-        limits->priority_default = rule->default_priority->value;
-    if (rule->storage)
-        limits->storage_bytes = rule->storage->bytes;
-    const Wafer__SystemHours *hours = rule->system_hours;
-    if (hours) {
-        limits->system_us = (int64_t)hours->max * HOUR_US;
-        limits->system_days = hours->window ? (uint32_t)(hours->window->us / DAY_US) : ACCOUNT_DAYS;
-        limits->system_since_us = hours->since ? parse_day_us(hours->since) : 0;
+    if (at == rule->limit_count || !limit_is(limit, measure, resource)) {
+        memmove(limit + 1, limit, (rule->limit_count++ - at) * sizeof(*limit));
+        *limit = limit_open(measure, resource);
     }
+    return limit;
 }
 
-void quota_defaults_add(struct quota_defaults *defaults, enum quota_kind kind,
-                        const struct quota_limits *limits)
+bool limit_follows_pools(const struct limit *limit)
+{
+    return limit_is(limit, MEASURE_HELD, RESOURCE_SYSTEMS) ||
+           limit_is(limit, MEASURE_USED, RESOURCE_SYSTEMS);
+}
+
+bool rule_limit_has_pool(const struct quota_rule *rule, const struct limit *limit, const char *pool)
+{
+    return !limit_follows_pools(limit) || names_allow(&rule->pools, pool);
+}
+
+/* ---- defaults ---- */
+
+static uint64_t rank_of(const struct quota_rule *rule)
 {
     static const uint64_t kind_ranks[] = {
         [QUOTA_PROJECT] = 0, [QUOTA_USER] = 1, [QUOTA_QUEUE] = 2
     };
-    uint64_t rank = (kind_ranks[kind] + (limits->only.text ? 0 : QUOTA_KINDS)) << 32 | limits->rule;
 
-    if (limits->limit_max_us < defaults->limit_us)
-        defaults->limit_us = limits->limit_max_us;
-    if (limits->limit_default_us && limits->limit_default_us < defaults->limit_us)
-        defaults->limit_us = limits->limit_default_us;
-    if (limits->priority_default && rank < defaults->priority_rank) {
-        defaults->priority = limits->priority_default;
-        defaults->priority_rank = rank;
-    }
-    if (limits->priority_max > defaults->priority_max)
-        defaults->priority_max = limits->priority_max;
-    if (defaults->priority < defaults->priority_max)
-        defaults->priority = defaults->priority_max;
+    return rule ? (kind_ranks[rule->kind] + (rule->only.text ? 0 : QUOTA_KINDS)) << 32 | rule->index
+                : UINT64_MAX;
+}
+
+static void keep_first(const struct quota_rule **first, const struct quota_rule *rule, bool has_it)
+{
+    if (has_it && rank_of(rule) < rank_of(*first))
+        *first = rule;
+}
+
+void quota_defaults_add(struct quota_defaults *defaults, const struct quota_rule *rule)
+{
+    int64_t longest_us = rule_limit(rule, MEASURE_EACH, RESOURCE_TIME).most;
+    int64_t highest = rule_limit(rule, MEASURE_EACH, RESOURCE_PRIORITY).least;
+
+    keep_first(&defaults->of_priority, rule, rule->defaults.priority);
+    keep_first(&defaults->of_qos, rule, rule->defaults.qos.count);
+    keep_first(&defaults->of_cpus, rule, rule->defaults.cpus);
+    keep_first(&defaults->of_memory, rule, rule->defaults.memory_bytes);
+    defaults->limit_max_us = min_i64(defaults->limit_max_us, longest_us);
+    defaults->limit_us =
+        min_i64(defaults->limit_us, min_i64(longest_us, rule->defaults.limit_us ?: NO_LIMIT));
+    defaults->priority_max = (uint32_t)max_i64(defaults->priority_max, highest);
+}
+
+uint32_t quota_defaults_priority(const struct quota_defaults *defaults, uint32_t of_qos)
+{
+    uint32_t priority = of_qos ?: PRIORITY_DEFAULT;
+
+    if (defaults->of_priority &&
+        (!of_qos || rank_of(defaults->of_priority) < rank_of(defaults->of_qos)))
+        priority = defaults->of_priority->defaults.priority;
+    return (uint32_t)max_i64(priority, defaults->priority_max);
 }
 
 /* ---- selectors ---- */
 
-bool quota_only_has_pool(const struct quota_only *only, const char *pool)
+static bool has_name(const struct strings *names, const char *name,
+                     int (*compare)(const char *a, const char *b))
 {
-    return has_pool(only->pools, only->pool_count, pool);
+    for (size_t i = 0; i < names->count; i++)
+        if (compare(names->items[i], name) == 0)
+            return true;
+    return !names->count;
 }
 
-bool quota_only_selects(const struct quota_only *only, const char *pool, uint32_t priority)
+bool names_allow(const struct strings *names, const char *name)
 {
-    return (!only->levels || only->levels & 1U << priority_level(priority)) &&
-           quota_only_has_pool(only, pool);
+    return has_name(names, name, strcmp);
+}
+
+bool quota_only_has_class(const struct quota_only *only, struct job_class class)
+{
+    return (!only->levels || only->levels & 1U << priority_level(class.priority)) &&
+           has_name(&only->qos, class.qos ?: "normal", strcasecmp);
+}
+
+bool quota_only_selects(const struct quota_only *only, const char *pool, const char *project,
+                        struct job_class class)
+{
+    return quota_only_has_class(only, class) && names_allow(&only->pools, pool) &&
+           names_allow(&only->projects, project ?: "");
 }
 
 const char *quota_only_text(const struct quota_only *only)
@@ -157,6 +137,15 @@ static int by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+static void describe_names(struct buffer *text, const char *noun, struct strings *names)
+{
+    if (names->count)
+        qsort(names->items, names->count, sizeof(char *), by_text);
+    for (size_t i = 0; i < names->count; i++)
+        if (i == 0 || strcmp(names->items[i - 1], names->items[i]) != 0)
+            buffer_format(text, "%s%s", i ? "/" : noun, names->items[i]);
+}
+
 static void describe(struct quota_only *only)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
@@ -164,16 +153,18 @@ static void describe(struct quota_only *only)
     for (unsigned level = 0; level < PRIORITY_LEVELS; level++)
         if (only->levels & 1U << level)
             buffer_format(&text, "%sp%u", text.length ? "/" : " at ", level);
-    qsort(only->pools, only->pool_count, sizeof(char *), by_text);
-    for (size_t i = 0; i < only->pool_count; i++)
-        if (i == 0 || strcmp(only->pools[i - 1], only->pools[i]) != 0)
-            buffer_format(&text, "%s%s", i ? "/" : " in pool ", only->pools[i]);
+    for (size_t i = 0; i < only->qos.count; i++)
+        for (char *letter = only->qos.items[i]; *letter; letter++)
+            *letter = (char)tolower((unsigned char)*letter);
+    describe_names(&text, " in QOS ", &only->qos);
+    describe_names(&text, " in project ", &only->projects);
+    describe_names(&text, " in pool ", &only->pools);
     only->text = text.length ? buffer_text(&text) : NULL;
 }
 
 /* ---- the policy ---- */
 
-static int compare_only(const struct quota_limits *a, const struct quota_limits *b)
+static int compare_only(const struct quota_rule *a, const struct quota_rule *b)
 {
     return strcmp(quota_only_text(&a->only), quota_only_text(&b->only));
 }
@@ -200,7 +191,7 @@ static int by_party(const void *a, const void *b)
     int order = compare_party(one, other);
 
     if (!order)
-        order = compare_only(&one->limits, &other->limits);
+        order = compare_only(one, other);
     return order ? order : (one > other) - (one < other);
 }
 
@@ -219,37 +210,39 @@ static size_t lower_bound(const struct quota_policy *policy, const struct quota_
     return low;
 }
 
-static char **names_copy(char *const *names, size_t count)
+/* Replace a borrowed list with a copy. */
+static void own_names(struct strings *names)
 {
-    char **copy = memory_new((count + 1) * sizeof(char *));
+    const struct strings borrowed = *names;
 
-    for (size_t i = 0; i < count; i++)
-        copy[i] = text_copy(names[i]);
-    return copy;
+    *names = (struct strings){};
+    for (size_t i = 0; i < borrowed.count; i++)
+        strings_add(names, text_copy(borrowed.items[i]));
 }
 
-static void names_free(char **names, size_t count)
+static void each_list(struct quota_rule *rule, void (*visit)(struct strings *names))
 {
-    for (size_t i = 0; i < count; i++)
-        free(names[i]);
-    free(names);
+    visit(&rule->only.pools);
+    visit(&rule->only.projects);
+    visit(&rule->only.qos);
+    visit(&rule->pools);
+    visit(&rule->defaults.qos);
 }
 
 void quota_policy_init(struct quota_policy *policy, const struct quota_rules *rules)
 {
-    policy->count = rules->count;
-    policy->rules = memory_new((rules->count + 1) * sizeof(*policy->rules));
-    policy->sorted = memory_new((rules->count + 1) * sizeof(struct quota_rule *));
+    *policy = (struct quota_policy){
+        .rules = memory_new(rules->count * sizeof(*policy->rules) + 1),
+        .count = rules->count,
+        .sorted = memory_new((rules->count + 1) * sizeof(struct quota_rule *)),
+    };
     for (size_t i = 0; i < rules->count; i++) {
         struct quota_rule *rule = &policy->rules[i];
-        struct quota_limits *limits = &rule->limits;
         *rule = rules->items[i];
         rule->name = text_copy(rule->name);
-        limits->rule = (uint32_t)i;
-        limits->currency = text_copy(limits->currency);
-        limits->pools = names_copy(limits->pools, limits->pool_count);
-        limits->only.pools = names_copy(limits->only.pools, limits->only.pool_count);
-        describe(&limits->only);
+        rule->index = (uint32_t)i;
+        each_list(rule, own_names);
+        describe(&rule->only);
         policy->sorted[i] = rule;
     }
     qsort(policy->sorted, policy->count, sizeof(struct quota_rule *), by_party);
@@ -261,35 +254,34 @@ void quota_policy_init(struct quota_policy *policy, const struct quota_rules *ru
 void quota_policy_done(struct quota_policy *policy)
 {
     for (size_t i = 0; i < policy->count; i++) {
-        struct quota_limits *limits = &policy->rules[i].limits;
         free((char *)policy->rules[i].name);
-        free((char *)limits->currency);
-        free(limits->only.text);
-        names_free(limits->pools, limits->pool_count);
-        names_free(limits->only.pools, limits->only.pool_count);
+        free(policy->rules[i].only.text);
+        each_list(&policy->rules[i], strings_done);
     }
     free(policy->rules);
     free(policy->sorted);
 }
 
-static bool is_same_limits(const struct quota_limits *a, const struct quota_limits *b)
+static bool is_same_list(const struct strings *a, const struct strings *b)
 {
-    if (a->pool_count != b->pool_count)
-        return false;
-    for (size_t i = 0; i < a->pool_count; i++)
-        if (strcmp(a->pools[i], b->pools[i]) != 0)
+    for (size_t i = 0; i < a->count && i < b->count; i++)
+        if (strcmp(a->items[i], b->items[i]) != 0)
             return false;
-    return compare_only(a, b) == 0 && a->running == b->running &&
-           a->priority_default == b->priority_default && a->system_since_us == b->system_since_us &&
-           a->systems == b->systems && a->pending == b->pending && a->array == b->array &&
-           a->job_systems_min == b->job_systems_min && a->job_systems_max == b->job_systems_max &&
-           a->submitted == b->submitted && a->grace_max_us == b->grace_max_us &&
-           a->limit_min_us == b->limit_min_us && a->limit_max_us == b->limit_max_us &&
-           a->limit_default_us == b->limit_default_us && a->priority_max == b->priority_max &&
-           a->system_us == b->system_us && a->system_days == b->system_days &&
-           a->warn_micro == b->warn_micro && a->budget_micro == b->budget_micro &&
-           a->storage_bytes == b->storage_bytes && a->budget_days == b->budget_days &&
-           !a->currency == !b->currency && (!a->currency || strcmp(a->currency, b->currency) == 0);
+    return a->count == b->count;
+}
+
+static bool is_same_defaults(const struct rule_defaults *a, const struct rule_defaults *b)
+{
+    return is_same_list(&a->qos, &b->qos) && a->limit_us == b->limit_us &&
+           a->memory_bytes == b->memory_bytes && a->priority == b->priority && a->cpus == b->cpus;
+}
+
+static bool is_same_rule(const struct quota_rule *a, const struct quota_rule *b)
+{
+    return quota_rules_share_party(a, b) && compare_only(a, b) == 0 &&
+           is_same_list(&a->pools, &b->pools) && is_same_defaults(&a->defaults, &b->defaults) &&
+           a->limit_count == b->limit_count &&
+           memcmp(a->limits, b->limits, a->limit_count * sizeof(*a->limits)) == 0;
 }
 
 bool quota_policy_is_equal(const struct quota_policy *a, const struct quota_policy *b)
@@ -297,8 +289,7 @@ bool quota_policy_is_equal(const struct quota_policy *a, const struct quota_poli
     if (a->count != b->count)
         return false;
     for (size_t i = 0; i < a->count; i++)
-        if (!quota_rules_share_party(&a->rules[i], &b->rules[i]) ||
-            !is_same_limits(&a->rules[i].limits, &b->rules[i].limits))
+        if (!is_same_rule(&a->rules[i], &b->rules[i]))
             return false;
     return true;
 }
@@ -330,7 +321,7 @@ struct quota_walk quota_policy_walk(const struct quota_policy *policy, enum quot
 
     struct quota_walk rest = walk;
     rest.plain = quota_walk_next(&rest);
-    return rest.plain && !rest.plain->limits.only.text ? rest : walk;
+    return rest.plain && !rest.plain->only.text ? rest : walk;
 }
 
 /* Both lists are sorted by `only`, so this is a merge. */
@@ -341,7 +332,7 @@ const struct quota_rule *quota_walk_next(struct quota_walk *walk)
     if (walk->named == walk->named_end)
         return every ? *walk->every++ : NULL;
     const struct quota_rule *named = *walk->named;
-    int order = every ? compare_only(&every->limits, &named->limits) : 1;
+    int order = every ? compare_only(every, named) : 1;
     if (order < 0)
         return *walk->every++;
     if (order == 0)
@@ -350,16 +341,15 @@ const struct quota_rule *quota_walk_next(struct quota_walk *walk)
      */
     do
         walk->named++;
-    while (walk->named != walk->named_end &&
-           compare_only(&(*walk->named)->limits, &named->limits) == 0);
+    while (walk->named != walk->named_end && compare_only(*walk->named, named) == 0);
     return named;
 }
 
 const struct quota_rule *quota_walk_select(struct quota_walk *walk, const char *pool,
-                                           uint32_t priority)
+                                           const char *project, struct job_class class)
 {
     for (const struct quota_rule *rule; (rule = quota_walk_next(walk));)
-        if (quota_only_selects(&rule->limits.only, pool, priority))
-            return ++walk->selected < QUOTA_OVERLAP_MAX ? rule : NULL;
+        if (quota_only_selects(&rule->only, pool, project, class))
+            return rule;
     return NULL;
 }

@@ -56,7 +56,7 @@ static int64_t decayed_usage(struct decays *decays, const struct account *accoun
         if (!decay.factor || !(account->most_day_us >>
                                decay.halvings)) /* nothing is left of the earlier days either */
             break;
-        sum_us += score_decay_apply(decay, account->days[i].system_us);
+        sum_us += score_decay_apply(decay, account->days[i].use[RESOURCE_SYSTEMS]);
     }
     return sum_us + account_running_us(decays->core, account);
 }

@@ -194,8 +194,10 @@ void core_project_quotas(const struct core *core,
 
     list_foreach (&core->meters, link) {
         const struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
-        if (quota->kind == QUOTA_PROJECT && quota->limits.system_us != INT64_MAX &&
-            !quota->limits.only.text && count++ < PROJECTS_MAX)
-            each(userdata, quota->name, meter_reading(core, quota).system_us);
+        const struct quota_scope *scope = &quota->scope;
+        if (scope->kind == QUOTA_PROJECT &&
+            limit_is(quota->limit, MEASURE_USED, RESOURCE_SYSTEMS) && !scope->rule->only.text &&
+            count++ < PROJECTS_MAX)
+            each(userdata, scope->name, meter_reading(core, scope, quota->limit));
     }
 }

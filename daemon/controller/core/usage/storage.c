@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/size.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/governance/lineage.h"
@@ -17,47 +18,56 @@
 #define FREE_STORAGE                                                                               \
     "free storage with 'wafer ckpt prune --all ID', or list large files in .gitignore"
 
-int64_t storage_used(const struct core *core, const struct quota *quota)
+int64_t storage_used(const struct core *core, const struct quota_scope *scope)
 {
     int64_t bytes = 0;
 
     for (size_t i = 0; i < core->storage_count; i++) {
         const struct core_storage *item = &core->storage[i];
-        if ((quota->kind == QUOTA_USER && item->uid == quota->uid) ||
-            (quota->kind == QUOTA_PROJECT && item->project &&
-             strcmp(item->project, quota->name) == 0))
+        if ((scope->kind == QUOTA_USER && item->uid == scope->uid) ||
+            (scope->kind == QUOTA_PROJECT && item->project &&
+             strcmp(item->project, scope->name) == 0))
             bytes += item->bytes;
     }
     return bytes;
 }
 
-/* The owner's quota on a personal site limits only backups that may be skipped. */
-static bool is_enforced(const struct core *core, const struct quota *quota)
+static struct limit limit_of(const struct quota_scope *scope)
 {
-    return quota->limits.storage_bytes && !(core->config.is_personal && quota->kind == QUOTA_USER);
+    return rule_limit(scope->rule, MEASURE_STORED, RESOURCE_STORAGE);
 }
 
-bool storage_is_spent(const struct core *core, const struct quota *quota)
+/* NO_LIMIT if none is enforced. The owner's quota on a personal site limits only backups that may
+ * be skipped. */
+static int64_t bytes_left(const struct core *core, const struct quota_scope *scope)
 {
-    return is_enforced(core, quota) && storage_used(core, quota) >= quota->limits.storage_bytes;
+    int64_t most = limit_of(scope).most;
+
+    if (most == NO_LIMIT || (core->config.is_personal && scope->kind == QUOTA_USER))
+        return NO_LIMIT;
+    return most - storage_used(core, scope);
 }
 
-int64_t storage_limit(const struct core *core, enum quota_kind kind, int64_t limit_bytes)
+bool storage_is_spent(const struct core *core, const struct quota_scope *scope)
 {
-    int64_t lowered_bytes = kind == QUOTA_USER ? core->shortage.limit_bytes : 0;
+    return bytes_left(core, scope) <= 0;
+}
 
-    return lowered_bytes && (!limit_bytes || lowered_bytes < limit_bytes) ? lowered_bytes
-                                                                          : limit_bytes;
+int64_t storage_limit(const struct core *core, const struct quota_scope *scope)
+{
+    int64_t lowered_bytes = scope->kind == QUOTA_USER ? core->shortage.limit_bytes : 0;
+    int64_t bytes = min_i64(limit_of(scope).most, lowered_bytes ?: NO_LIMIT);
+
+    return bytes == NO_LIMIT ? 0 : bytes;
 }
 
 void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t *ret_limit_bytes)
 {
-    const struct quota owner = { .kind = QUOTA_USER, .uid = core->config.operator_uid };
-    struct quota_limits limits[QUOTA_KINDS];
+    const struct quota_scope owner =
+        quota_plain_scope(core, QUOTA_USER, core->config.operator_uid, NULL);
 
-    quotas_limits(core, &(struct quota_party){ .uid = owner.uid }, limits);
     *ret_used_bytes = storage_used(core, &owner);
-    *ret_limit_bytes = storage_limit(core, QUOTA_USER, limits[QUOTA_USER].storage_bytes);
+    *ret_limit_bytes = storage_limit(core, &owner);
 }
 
 void storage_note_refusal(struct core *core)
@@ -118,10 +128,9 @@ char *storage_skip_reason(const struct core *core, struct job *job)
 {
     int64_t reclaimed_bytes = job_progress(job)->reclaimed_bytes, used_bytes, limit_bytes;
 
-    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota *quota = job_party_quota(job, kind);
+    job_foreach_limiting_quota (job, quota) {
         owned(free) char *used =
-            quota && storage_is_spent(core, quota) ? storage_text(core, quota) : NULL;
+            storage_is_spent(core, &quota->scope) ? storage_text(core, &quota->scope) : NULL;
         if (used)
             return text_format("%s are used; see 'wafer quota show'", used);
     }
@@ -146,44 +155,30 @@ bool storage_left(const struct core *core, const struct job *job, uint64_t *ret_
 {
     int64_t least = INT64_MAX;
 
-    for (int kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota *quota = job->account->quotas[kind];
-        if (quota && is_enforced(core, quota) &&
-            quota->limits.storage_bytes - storage_used(core, quota) < least)
-            least = quota->limits.storage_bytes - storage_used(core, quota);
-    }
+    job_foreach_limiting_quota (job, quota)
+        least = min_i64(least, bytes_left(core, &quota->scope));
     *ret_bytes = (uint64_t)(least > MIB ? least : MIB);
     return least != INT64_MAX;
 }
 
-char *storage_text(const struct core *core, const struct quota *quota)
+char *storage_text(const struct core *core, const struct quota_scope *scope)
 {
-    char used[SIZE_TEXT_SIZE] = "0M", limit[SIZE_TEXT_SIZE];
-    int64_t bytes = storage_used(core, quota) / MIB * MIB;
+    const struct limit limit = limit_of(scope);
 
-    if (bytes)
-        size_format(bytes, used);
-    size_format(quota->limits.storage_bytes, limit);
-    return text_format("%s of %s of storage", used, limit);
+    return quota_use_text(core, &limit, storage_used(core, scope));
 }
 
 char *storage_refusal(const struct core *core, const struct quota_party *party, int64_t bytes)
 {
-    struct quota_limits limits[QUOTA_KINDS];
-
     if (core->shortage.has_holder && core->shortage.uid == party->uid)
         return text_copy("the snapshot does not fit: this user holds the most in the vault, which "
                          "is nearly full" HINT FREE_STORAGE);
-    quotas_limits(core, party, limits);
-    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota quota = {
-            .kind = kind, .uid = party->uid, .name = (char *)party->project, .limits = limits[kind]
-        };
-        if (!is_enforced(core, &quota) ||
-            storage_used(core, &quota) + bytes <= quota.limits.storage_bytes)
+    party_foreach_scope(core, party, each)
+    {
+        if (bytes <= bytes_left(core, &each.scope))
             continue;
-        owned(free) char *whose = quota_subject(kind, party->project, &quota.limits);
-        owned(free) char *used = storage_text(core, &quota);
+        owned(free) char *whose = quota_subject(&each.scope),
+                         *used = storage_text(core, &each.scope);
         return text_format("the snapshot does not fit: %s has used %s" HINT FREE_STORAGE, whose,
                            used);
     }
@@ -204,7 +199,8 @@ void core_set_storage(struct core *core, struct core_storage *items, size_t coun
     core->storage_count = count;
     list_foreach (&core->meters, link) {
         struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
-        if (storage_is_spent(core, quota) != (quota->meter.spent == METER_STORAGE))
+        if (quota->limit->measure == MEASURE_STORED &&
+            storage_is_spent(core, &quota->scope) != quota->meter.is_spent)
             quota->meter.due_us = core->meters_due_us = INT64_MIN;
     }
 }

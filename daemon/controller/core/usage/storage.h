@@ -18,10 +18,10 @@ void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t 
 /* Why a snapshot of `bytes` does not fit in the party's quotas, or NULL. The caller frees it. */
 char *storage_refusal(const struct core *core, const struct quota_party *party, int64_t bytes);
 /* Of a user or project; 0 for a queue. */
-int64_t storage_used(const struct core *core, const struct quota *quota);
-bool storage_is_spent(const struct core *core, const struct quota *quota);
+int64_t storage_used(const struct core *core, const struct quota_scope *scope);
+bool storage_is_spent(const struct core *core, const struct quota_scope *scope);
 /* "3M of 2M of storage"; the caller frees. */
-char *storage_text(const struct core *core, const struct quota *quota);
+char *storage_text(const struct core *core, const struct quota_scope *scope);
 int store_zone(const struct core *core); /* ZONE_NONE: there is no store, or no such zone */
 /* The zone of the checkpoint store if the job may use it, or ZONE_NONE. */
 int storage_zone(const struct core *core, const struct job *job);
@@ -35,6 +35,6 @@ void storage_note_refusal(struct core *core);
 /* The same for a program's write. Returns `detail` with the size of a personal vault, or NULL. */
 char *storage_on_full_disk(struct core *core, const char *detail);
 /* The limit that applies to a quota whose policy says `limit_bytes`. 0 stands for none. */
-int64_t storage_limit(const struct core *core, enum quota_kind kind, int64_t limit_bytes);
+int64_t storage_limit(const struct core *core, const struct quota_scope *scope);
 
 #endif

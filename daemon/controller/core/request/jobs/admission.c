@@ -29,6 +29,7 @@
 #include "core/request/jobs/request_pilot.h"
 #include "core/request/jobs/submission.h"
 #include "core/request/request.h"
+#include "core/usage/job_class.h"
 #include "core/usage/quota_moves.h"
 #include "core/usage/storage.h"
 #include "model/bind/bind.h"
@@ -56,7 +57,7 @@ enum {
     USES_SPEC = 1 << 7,  /* the job file as a whole */
     USES_START = 1 << 8, /* the request starts the job, or starts it again */
     USES_PROJECT = 1 << 9,
-    USES_PRIORITY = 1 << 10,
+    USES_PRIORITY = 1 << 10, /* or the QOS */
     USES_APPROVAL = 1 << 11, /* approvals.yaml asks for more than before, as in another pool */
     USES_ANYTHING = 1 << 12, /* set for every request */
 };
@@ -199,7 +200,7 @@ static bool asks_for_more(const struct job *previous, const struct candidate *jo
         quota_limit_us(after) > quota_limit_us(before) || after->deadline_us > before->deadline_us;
     bool is_larger = job->systems > job_systems_wanted(previous) || runs_more_tasks(before, after);
 
-    return runs_longer || is_larger || after->priority < before->priority ||
+    return runs_longer || is_larger || job->party.class.priority < job_priority(previous) ||
            job->changed & USES_POOL;
 }
 
@@ -454,7 +455,8 @@ static bool check_money(struct request *request, const struct candidate *job, co
 {
     const struct pool *pool = job->party.pool;
 
-    if (money && !pool->price_micro)
+    if (money && !pool->price_micro && !pool->prices[RESOURCE_CPUS] &&
+        !pool->prices[RESOURCE_MEMORY])
         request_warn(request, text_format("%s has no effect, because pool %s has no price_per_hour",
                                           field, pool->name));
     if (!money || strcmp(money->currency, pool->currency) == 0)
@@ -608,7 +610,7 @@ static bool check_quotas(struct request *request, const struct candidate *job)
     }
     for (size_t i = 0; i < after.count; i++) {
         const struct violation *each = &after.items[i];
-        bool is_worse = !worst || violation_is_temporary(worst) > violation_is_temporary(each);
+        bool is_worse = !worst || worst->is_temporary > each->is_temporary;
         if (is_worse && !violations_cover(&before, each))
             worst = each;
     }
@@ -617,17 +619,18 @@ static bool check_quotas(struct request *request, const struct candidate *job)
     return !worst;
 }
 
-/* A running job cannot wait for the quotas of its new priority, so they must have room now. */
+/* A running job cannot wait for the quotas of its new terms, so they must have room now. */
 static bool check_quota_room(struct request *request, const struct candidate *job)
 {
-    const struct job *previous = job->asked->previous;
-    char *why = previous && job_holds_systems(previous)
-                    ? quotas_priority_refusal(request->core, previous, job->asked->whole_array,
-                                              job->terms->priority)
+    const struct running_change change = { job->asked->previous, job->asked->whole_array,
+                                           job->party.class, job->proposal.limit_us };
+    char *why = change.job && job_holds_systems(change.job)
+                    ? quotas_change_refusal(request->core, &change)
                     : NULL;
 
     if (why)
-        refuse(request, job->id, "E_QUOTA", EX_TEMPFAIL, "priority", why);
+        refuse(request, job->id, "E_QUOTA", EX_TEMPFAIL,
+               job->changed & USES_PRIORITY ? "priority" : "limit", why);
     return !why;
 }
 
@@ -768,8 +771,15 @@ static bool check_project(struct request *request, const struct candidate *job)
 /* Only warns: the job may finish before its time limit. */
 static bool check_budget(struct request *request, const struct candidate *job)
 {
-    request_warn(request, meter_overrun_warning(request->core, &job->party, job->terms,
-                                                job->systems, job->asked->job_count));
+    const struct core *core = request->core;
+
+    if (!quotas_exist(core))
+        return true;
+    const struct demand demand =
+        demand_of_spec(job->party.pool, job->proposal.pools[POOL_OWN].spec, job->systems,
+                       qos_factor_micro(&core->qos, job->party.class.qos));
+    request_warn(request, meter_overrun_warning(core, &job->party, job->terms, &demand,
+                                                job->asked->job_count));
     return true;
 }
 
@@ -845,7 +855,7 @@ static const struct {
     { check_fallback_size, USES_SYSTEMS_MIN },
     { check_webhooks, USES_PROJECT },
     { check_quotas, USES_ANYTHING },
-    { check_quota_room, USES_PRIORITY },
+    { check_quota_room, USES_PRIORITY | USES_LIMIT },
     { check_snapshot_size, USES_FIXED },
     { check_spec_size, USES_SPEC },
     { check_window, USES_POOL | USES_RESERVATION | USES_LIMIT },
@@ -894,7 +904,7 @@ static unsigned changed_inputs(const struct core *core, const struct job *previo
         changed |= USES_SYSTEMS_MIN;
     if (after->limit_us != before->limit_us)
         changed |= USES_LIMIT;
-    if (after->priority != before->priority)
+    if (!job_class_is_equal(job->party.class, job_class(core, previous)))
         changed |= USES_PRIORITY;
     if (job->asked->is_released || after->begin_us != before->begin_us ||
         after->deadline_us != before->deadline_us)
@@ -916,20 +926,52 @@ static unsigned changed_inputs(const struct core *core, const struct job *previo
     return changed;
 }
 
-static void set_demands(const struct core *core, const struct candidate *job,
-                        struct pool_demand ret[static POOL_USES])
+/* An exclusive script takes only as many GPUs as its quotas allow. */
+static uint32_t systems_for_quotas(const struct candidate *job, const struct pool *pool)
+{
+    bool is_there = pool == job->party.pool;
+
+    if (program_whole_nodes(job->spec))
+        return is_there ? job->systems_min : job->fallback_systems_min;
+    return is_there ? job->systems : job->fallback_systems;
+}
+
+static struct pool_demand demand_in(const struct core *core, const struct candidate *job,
+                                    const struct pool *pool)
+{
+    const struct class_request request = {
+        .previous = job->asked->previous,
+        .uid = job->party.uid,
+        .spec = job->spec,
+        .pool = pool,
+        .sized = job->moved && pool == job->fallback ? job->moved : job->spec,
+        .systems = systems_for_quotas(job, pool),
+        .limit_us = job->is_replica ? 0 : quota_limit_us(job->terms),
+    };
+
+    return (struct pool_demand){ .pool = pool,
+                                 .class = class_choose(core, &request),
+                                 .spec = request.sized,
+                                 .systems = request.systems };
+}
+
+static void set_demands(const struct core *core, struct candidate *job)
 {
     const struct admission *asked = job->asked;
-    /* An exclusive script takes only as many GPUs as its quotas allow. */
-    uint32_t systems = program_whole_nodes(job->spec) ? job->systems_min : job->systems;
+    struct pool_demand *ret = job->proposal.pools;
 
-    ret[POOL_OWN] =
-        (struct pool_demand){ job->party.pool, systems, asked->job_count + asked->waiting_count };
-    ret[POOL_FALLBACK] = (struct pool_demand){ .pool = job->fallback, .systems = systems };
-    if (job->moved) /* a size that the job only keeps does not count */
-        ret[POOL_FALLBACK].systems = fallback_has_own_size(job->spec) ? job->fallback_systems : 0;
+    ret[POOL_OWN] = demand_in(core, job, job->party.pool);
+    ret[POOL_OWN].jobs = asked->job_count + asked->waiting_count;
+    job->party.class = ret[POOL_OWN].class;
+    if (job->fallback)
+        ret[POOL_FALLBACK] = demand_in(core, job, job->fallback);
+    if (job->moved &&
+        !fallback_has_own_size(job->spec)) /* a size that it only keeps does not count */
+        ret[POOL_FALLBACK].systems = 0;
     if (asked->previous && asked->previous->state.next_queue)
         ret[POOL_NEXT] = proposal_of_job(core, asked->previous, RULES_OF_QUOTAS).pools[POOL_NEXT];
+    if (ret[POOL_NEXT].pool)
+        ret[POOL_NEXT].class = demand_in(core, job, ret[POOL_NEXT].pool).class;
     if (asked->replicas) {
         ret[POOL_OWN].jobs = asked->replicas->count;
         ret[POOL_FALLBACK].jobs = asked->replicas->standby;
@@ -943,23 +985,20 @@ static void set_proposal(const struct request *request, struct candidate *job)
     /* A caller who acts with one role may be a member through another. */
     bool has_all_rights = job->party.uid == request->uid && !request->input->request.subject.role;
     bool is_own_service = asked->adds_replicas && job->party.uid == request->uid;
+    struct proposal *proposal = &job->proposal;
 
-    job->proposal = (struct proposal){
-        .job = asked->previous,
-        .uid = job->party.uid,
-        .project = job->spec->project,
-        .lineage = job->lineage,
-        .label = job->label,
-        .rights = enters || has_all_rights || is_own_service ? request->rights : NULL,
-        .enters_project = enters,
-        .priority = job->terms->priority,
-        .limit_us = job->is_replica ? 0 : quota_limit_us(job->terms),
-        /* These requests cannot change the grace period, so job_grace_us() shortens it instead. */
-        .grace_us = asked->ended_job || asked->adds_replicas ? 0 : job->terms->grace_us,
-        .counts_replicas = asked->replicas != NULL,
-        .service = asked->replicas ? asked->replicas->service : NULL,
-    };
-    set_demands(request->core, job, job->proposal.pools);
+    proposal->job = asked->previous;
+    proposal->uid = job->party.uid;
+    proposal->project = job->spec->project;
+    proposal->lineage = job->lineage;
+    proposal->label = job->label;
+    proposal->rights = enters || has_all_rights || is_own_service ? request->rights : NULL;
+    proposal->enters_project = enters;
+    proposal->limit_us = job->is_replica ? 0 : quota_limit_us(job->terms);
+    /* These requests cannot change the grace period, so job_grace_us() shortens it instead. */
+    proposal->grace_us = asked->ended_job || asked->adds_replicas ? 0 : job->terms->grace_us;
+    proposal->counts_replicas = asked->replicas != NULL;
+    proposal->service = asked->replicas ? asked->replicas->service : NULL;
 }
 
 bool admit(struct request *request, const struct admission *admission)
@@ -977,8 +1016,7 @@ bool admit(struct request *request, const struct admission *admission)
         .party = { .uid = previous ? previous->state.uid : request->uid,
                    .project = spec->project,
                    .pool = admission->queue ? core_pool(core, admission->queue)
-                                            : job_pool(core, previous),
-                   .priority = admission->terms->priority },
+                                            : job_pool(core, previous) },
         .fallback = spec->fallback ? core_pool(core, spec->fallback->pool) : NULL,
         .systems = admission->systems ? admission->systems : admission->terms->systems_count,
         .moved = moved,
@@ -994,6 +1032,7 @@ bool admit(struct request *request, const struct admission *admission)
                                      approval_case_in(spec, job.terms, job.label, pool));
     job.is_replica = previous ? job_is_replica(core, previous) : admission->replicas != NULL;
     set_sizes(&job);
+    set_demands(core, &job);
     job.changed = previous ? changed_inputs(core, previous, &job) : ~0U;
     set_proposal(request, &job);
     /* The first replica has passed the other checks. */

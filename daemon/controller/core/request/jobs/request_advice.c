@@ -15,6 +15,7 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
+#include "core/usage/job_class.h"
 #include "core/usage/quota_moves.h"
 #include "model/code_snapshot.h"
 #include "model/program_resources.h"
@@ -103,6 +104,19 @@ static void advise_release(struct advising *advising)
             text_format("wafer release %s", label_of(advising).text));
 }
 
+static bool accepts_size(const struct advising *advising, uint32_t systems)
+{
+    struct proposal proposal = proposal_of_job(advising->core, advising->job, RULES_OF_QUOTAS);
+
+    proposal.pools[POOL_OWN].systems = systems;
+    owned(violations_done) struct violations found =
+        violations_find(advising->core, &proposal, RULES_OF_QUOTAS);
+    for (size_t i = 0; i < found.count; i++)
+        if (found.items[i].use == POOL_OWN && found.items[i].limit->resource < RESOURCE_JOBS)
+            return false;
+    return true;
+}
+
 static void advise_fewer(struct advising *advising, uint32_t available)
 {
     const struct job_terms *terms = &advising->job->spec->terms;
@@ -112,10 +126,8 @@ static void advise_fewer(struct advising *advising, uint32_t available)
         return;
     if (job_sized(advising->job) != advising->job->spec) /* systems.count is for its own pool */
         return;
-    job_foreach_quota (advising->job, quota) {
-        if (!quota_allows_size(&quota->limits, available))
-            return;
-    }
+    if (!accepts_size(advising, available))
+        return;
     if (available >= terms->systems_min)
         add(advising,
             text_format("reduce the system count to %u (its minimum is %u)", available,
@@ -217,51 +229,86 @@ static void advise_avoided(struct advising *advising)
     }
 }
 
-/* Whether `wafer update` would accept the priority, and the quotas that it brings have room. */
-static bool may_have_priority(const struct advising *advising, uint32_t priority)
+/* Whether `wafer update` would accept the class, and the quotas that it brings have room. */
+static bool may_have_class(const struct advising *advising, struct job_class class)
 {
     const struct core *core = advising->core;
     const struct job *job = advising->job;
-    const struct quota_party party = job_party(core, job);
     const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
-    const struct pool *other = fallback ? core_pool(core, fallback->pool) : NULL;
-    uint32_t systems = program_whole_nodes(job->spec->message) ? job_sized(job)->terms.systems_min
-                                                               : job_systems_wanted(job);
+    struct quota_party party = job_party(core, job);
+    const struct pool *pools[] = { party.pool, fallback ? core_pool(core, fallback->pool) : NULL };
 
-    bool may_set = can(advising, WAFER__ROLE__ACTION__update) &&
-                   priority >= quotas_max_priority(core, &party, job->spec->message);
-    return may_set && quotas_accept_now(core, job, party.pool, priority, systems) &&
-           (!other || quotas_accept(core, job, other, priority, job_systems_in(job, other->name)));
+    party.class = class;
+    for (size_t i = 0; i < ELEMENTS(pools) && (party.pool = pools[i]); i++) {
+        uint32_t systems = demand_systems_in(job, party.pool->name);
+        if (class.priority < quotas_defaults(core, &party).priority_max ||
+            !(i ? quotas_accept_as : quotas_accept_now_as)(core, job, party.pool, class, systems))
+            return false;
+    }
+    return can(advising, WAFER__ROLE__ACTION__update);
 }
 
-/* The highest priority that `quota` does not select, and at which the job would start. */
+/* The class of the job if it named this priority. */
+static struct job_class class_at(const struct advising *advising, uint32_t priority)
+{
+    const struct job *job = advising->job;
+    Wafer__JobSpec spec = *job->spec->message;
+    Wafer__Priority named = WAFER__PRIORITY__INIT;
+
+    named.value = priority;
+    spec.priority = &named;
+    return class_choose(advising->core,
+                        &(struct class_request){ job, job->state.uid, &spec, job_pool(advising->core, job),
+                                                 job_sized(job)->message,
+                                                 demand_systems_in(job, job_queue(job)),
+                                                 job_quota_limit_us(job) });
+}
+
+/* Advise a class that `quota` does not select, if the job would start in it. */
+static bool advise_start_in(struct advising *advising, const struct quota *quota,
+                            struct job_class class, const char *how, const char *assignment)
+{
+    bool is_preemptible = preemption_allows(advising->core, PRIORITY_OPERATOR, class.priority);
+
+    if (class.priority <= PRIORITY_OPERATOR || quota_only_has_class(&quota->scope.rule->only, class) ||
+        !may_have_class(advising, class) ||
+        !plan_starts_at(advising->request->core, advising->job, class))
+        return false;
+    add(advising,
+        text_format("start it now %s%s", how, is_preemptible ? ", where it can be preempted" : ""),
+        text_format("wafer update %s --set %s", label_of(advising).text, assignment));
+    return true;
+}
+
+/* The first such QOS, or else the highest such priority. */
 static void advise_class(struct advising *advising, const struct quota *quota)
 {
-    unsigned selected = quota->limits.only.levels;
+    const struct qos_names *names = &advising->core->qos;
+    const struct quota_only *only = &quota->scope.rule->only;
 
-    for (unsigned level = 1; selected && level < PRIORITY_LEVELS; level++) {
-        uint32_t priority = priority_of_level(level);
-        bool is_preemptible = preemption_allows(advising->core, PRIORITY_OPERATOR, priority);
-        if (selected & 1U << level || !may_have_priority(advising, priority) ||
-            !plan_starts_at(advising->request->core, advising->job, priority))
-            continue;
-        add(advising,
-            text_format("start it now at priority p%u%s", level,
-                        is_preemptible ? ", where it can be preempted" : ""),
-            text_format("wafer update %s --set priority=p%u", label_of(advising).text, level));
-        return;
+    for (size_t i = 0; only->qos.count && i < names->count; i++) {
+        const struct qos *qos = &names->items[i];
+        owned(free) char *how = text_format("in QOS %s%s", qos->name,
+                                            qos->factor_micro > job_quotas(advising->job)->factor_micro
+                                                ? " at a higher price"
+                                                : "");
+        owned(free) char *assignment = text_format("qos=%s", qos->name);
+        if (advise_start_in(advising, quota, (struct job_class){ qos->priority, qos->name }, how, assignment))
+            return;
+    }
+    for (unsigned level = 1; only->levels && level < PRIORITY_LEVELS; level++) {
+        owned(free) char *how = text_format("at priority p%u", level);
+        owned(free) char *assignment = text_format("priority=p%u", level);
+        if (advise_start_in(advising, quota, class_at(advising, priority_of_level(level)), how, assignment))
+            return;
     }
 }
 
 static void advise_priority(struct advising *advising)
 {
-    uint32_t priority = advising->job->spec->terms.priority;
-    const struct core *core = advising->request->core;
-    const struct quota_party party = job_party(core, advising->job);
-    uint32_t most = quotas_max_priority(core, &party, advising->job->spec->message);
+    uint32_t priority = job_priority(advising->job), most = 199;
 
-    most = most > 199 ? most : 199;
-    while (most < priority && !may_have_priority(advising, most))
+    while (most < priority && !may_have_class(advising, class_at(advising, most)))
         most += 100;
     if (priority > most)
         add(advising, text_copy("raise its priority"),
@@ -348,7 +395,7 @@ static void advise_pool(struct advising *advising)
         if (pool == own || !has_suitable_systems(pool, own, advising->job) ||
             !pool_accepts_job(pool, advising->job) || pool->stopped || pool->queued ||
             widest < wanted || !schedule_has_place(core, pool, advising->job, wanted, GROUPS_FREE) ||
-            !quotas_accept_now(core, advising->job, pool, advising->job->spec->terms.priority, wanted))
+            !quotas_accept_now(core, advising->job, pool, wanted))
             continue;
         add(advising,
             text_format("run it in pool %s (%s), which has %u free", pool->name, pool->platform,
@@ -358,7 +405,7 @@ static void advise_pool(struct advising *advising)
     }
 }
 
-static void advise_look(struct advising *advising, const struct quota *quota)
+static void advise_look(struct advising *advising, const struct quota_scope *quota)
 {
     const Wafer__UserState *user = core_user(advising->core, quota->uid);
 
@@ -378,16 +425,18 @@ static const struct quota *blocking_quota(const struct job *job)
 /* Another priority may avoid the quota, or what is left may be enough for fewer systems. */
 static void advise_quota(struct advising *advising, const struct quota *quota)
 {
-    uint32_t most = quota->limits.systems;
+    int64_t most = quota_capacity(quota), room = quota->used < most ? most - quota->used : most;
+    uint32_t fewer = schedule_systems_for(advising->core, advising->job);
 
     advise_class(advising, quota);
-    if (quota->meter.spent == METER_STORAGE)
+    if (quota->limit->measure == MEASURE_STORED)
         add(advising,
             text_copy("free storage with 'wafer ckpt prune --all ID' or 'wafer data delete ID'"),
             NULL);
-    if (most != QUOTA_UNLIMITED && !quota->meter.spent)
-        advise_fewer(advising, quota->used < most ? most - quota->used : most);
-    advise_look(advising, quota);
+    while (fewer && quota_need_with(quota, advising->job, fewer) > room)
+        fewer--;
+    advise_fewer(advising, fewer);
+    advise_look(advising, &quota->scope);
 }
 
 /* A little less than what fits now: to be typed takes time. */

@@ -13,7 +13,9 @@
 #include "core/request/request.h"
 #include "core/request/data/request_data.h"
 #include "core/request/jobs/submission.h"
+#include "core/explain/quota_view.h"
 #include "core/usage/accounts.h"
+#include "core/usage/job_class.h"
 #include "plan/advice.h"
 #include "plan/estimate.h"
 #include "plan/figure.h"
@@ -26,6 +28,7 @@ static struct job *imagine(struct core *core, ProtobufCBinaryData packed,
 
     job->state = *state;
     job->spec = spec_intern(core, packed.data, packed.len);
+    job->state.job_class = job_class_state(core, state, job->spec);
     list_init(&job->checkpoints);
     list_init(&job->array_link);
     list_init(&job->parked_link);
@@ -33,8 +36,8 @@ static struct job *imagine(struct core *core, ProtobufCBinaryData packed,
     return job;
 }
 
-/* Of so many systems of that pool until its limit; NULL: it has none. */
-static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, int64_t weight_micro,
+/* Of that demand until the time limit; NULL: it has none. */
+static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, struct demand demand,
                                       const struct pool *pool)
 {
     Wafer__Job__Cost *cost = NEW(Wafer__Job__Cost);
@@ -44,14 +47,12 @@ static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, int64_t wei
         free(cost);
         return NULL;
     }
-    __int128 held_us = (__int128)terms->limit_us * weight_micro / WEIGHT_ONE;
-    __int128 micro = held_us * pool->price_micro / HOUR_US;
+    int64_t held_us = demand_use(&demand, RESOURCE_SYSTEMS, terms->limit_us);
+    int64_t micro = demand_use(&demand, RESOURCE_COST, terms->limit_us);
     if (terms->max_cost_micro && terms->max_cost_micro < micro)
         micro = terms->max_cost_micro;
-    if (micro > INT64_MAX)
-        micro = INT64_MAX;
-    SET(cost, system_s, (int64_t)(held_us / SECOND_US));
-    cost->amount = hundredths_text((int64_t)micro);
+    SET(cost, system_s, held_us / SECOND_US);
+    cost->amount = hundredths_text(micro);
     cost->currency = text_copy(pool->currency);
     SET(cost, estimated, true);
     return cost;
@@ -82,9 +83,13 @@ static Wafer__Plan__Space *space_new(const struct job_terms *terms, const struct
 /* What is used of what there is, of those that leave it at that. */
 static void add_quotas(const struct core *core, const struct job *job, Wafer__Plan *plan)
 {
-    job_foreach_quota (job, quota)
-        if (!quota->counts_jobs && (quota_is_limited(quota) || quota->limits.running != QUOTA_UNLIMITED))
-            MESSAGE_APPEND(plan, quotas, view_quota(core, quota));
+    const struct quota *last = NULL;
+
+    job_foreach_limiting_quota (job, quota) {
+        if (!last || last->scope.rule != quota->scope.rule)
+            MESSAGE_APPEND(plan, quotas, view_quota(core, &quota->scope));
+        last = quota;
+    }
 }
 
 /* Time in the queue is not counted. */
@@ -164,17 +169,19 @@ static void forget_imagined(struct core *core, struct job *job)
     forecast_forget(core->forecast); /* it points to this job and its quotas */
     account_leave(core, job);
     spec_release(core, job->spec);
+    wafer__job_class__free_unpacked(job->state.job_class, NULL);
     free(job);
 }
 
-bool plan_starts_at(struct core *core, const struct job *job, uint32_t priority)
+bool plan_starts_at(struct core *core, const struct job *job, struct job_class class)
 {
     Wafer__JobSpec spec = *job->spec->message;
     Wafer__Priority value = WAFER__PRIORITY__INIT;
     Wafer__Plan plan = WAFER__PLAN__INIT;
     owned(free) uint8_t *bytes = NULL;
 
-    value.value = priority;
+    value.value = class.priority;
+    spec.qos = (char *)class.qos;
     spec.priority = &value;
     forecast_forget(core->forecast);
     struct job *copy = imagine(core, submission_pack(&spec, &bytes), &job->state);
@@ -205,8 +212,8 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
     schedule_remove(core, job);
     capacity_count_job(core, job, -1);
     add_quotas(core, job, plan);
-    plan->cost_at_most = cost_at_most(
-        &job->spec->terms, capacity_weight_micro(core, job, NULL) * job_systems_wanted(job), pool);
+    plan->cost_at_most =
+        cost_at_most(&job->spec->terms, demand_of_job(job, job_systems_wanted(job)), pool);
     plan->space = space_new(&job->spec->terms, pool);
     plan->data = data_plan_new(core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);
@@ -318,7 +325,8 @@ void answer_plan_of_running(struct request *request, const struct job *job,
     Wafer__Plan *plan = NEW(Wafer__Plan);
     wafer__plan__init(plan);
     plan->explanation = explanation_new(request, job, NULL);
-    plan->cost_at_most = cost_at_most(terms, systems * WEIGHT_ONE, pool);
+    plan->cost_at_most = cost_at_most(
+        terms, demand_of_class(job, pool, job_class_in(request->core, job, pool), systems), pool);
     plan->space = space_new(terms, pool);
     plan->data = data_plan_new(request->core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);

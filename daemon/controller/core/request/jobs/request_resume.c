@@ -21,6 +21,7 @@
 #include "core/fallback/two_pools.h"
 #include "core/request/data/request_data.h"
 #include "core/request/request.h"
+#include "core/usage/job_class.h"
 #include "core/request/jobs/submission.h"
 #include "model/given_up.h"
 #include "model/message.h"
@@ -178,29 +179,27 @@ static char *deadline_drop(const struct core *core, Wafer__JobSpec *spec, struct
 }
 
 /* An operator may have raised the job to p0. If the caller may not set p0, the resumed job gets the
- * next priority that its quotas allow. A job that names no priority gets the current maximum, if
- * that is below p2. Returns a note for the caller, or NULL. */
-static char *priority_drop(const struct request *request, const struct quota_party *party,
-                           Wafer__JobSpec *spec, struct job_terms *terms)
+ * next priority that its quotas allow. Returns a note for the caller, or NULL. */
+static char *priority_drop(const struct request *request, const char *queue, Wafer__JobSpec *spec,
+                           struct job_terms *terms)
 {
-    uint32_t most = quotas_max_priority(request->core, party, spec);
     char text[PRIORITY_TEXT_SIZE];
     const struct object object = { .owner = request->uid,
                                    .project = spec->project,
                                    .level = terms->level };
 
-    if (!spec->priority && most > PRIORITY_DEFAULT) {
-        spec->priority = message_create(&wafer__priority__descriptor);
-        terms->priority = spec->priority->value = most;
-        priority_format(most, text);
-        return text_format("the job resumes as %s, which is now its maximum priority", text);
-    }
     if (terms->priority > PRIORITY_OPERATOR ||
         rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object))
         return NULL;
     priority_parse("p1", &spec->priority->value, NULL);
-    if (spec->priority->value < most)
-        spec->priority->value = most;
+    const char *pools[] = { queue, spec->fallback ? spec->fallback->pool : queue };
+    for (size_t i = 0; i < ELEMENTS(pools); i++) {
+        const struct quota_party party = { request->uid, spec->project, core_pool(request->core, pools[i]),
+                                           { spec->priority->value, NULL } };
+        uint32_t most = quotas_defaults(request->core, &party).priority_max;
+        if (spec->priority->value < most)
+            spec->priority->value = most;
+    }
     job_terms(spec, terms);
     priority_format(terms->priority, text);
     return text_format("p0 is reserved for operators, so the job resumes as %s", text);
@@ -393,14 +392,14 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
         has_size_in(spec, queue) ? &submission.fallback_systems : &submission.systems_count;
     if (asked->has_systems)
         *systems = asked->systems;
-    struct quota_party party = submission_party(request, spec, queue);
-    owned(free) char *lowered = priority_drop(request, &party, spec, &terms);
-    party.priority = terms.priority;
+    owned(free) char *lowered = priority_drop(request, queue, spec, &terms);
     if (!submission_is_permitted(request, spec, &terms))
         return;
-    bool lacks_limit = !spec->limit && quotas_default_limit_us(request->core, &party, spec);
+    int64_t default_us =
+        spec->limit ? 0 : submission_default_limit_us(request->core, NULL, request->uid, spec, queue);
+    bool lacks_limit = default_us > 0;
     if (lacks_limit) {
-        quotas_set_limit(spec, quotas_default_limit_us(request->core, &party, spec));
+        spec_set_limit(spec, default_us);
         job_terms(spec, &terms);
     }
     owned(free) char *late = asked->deadline ? NULL : deadline_drop(request->core, spec, &terms);

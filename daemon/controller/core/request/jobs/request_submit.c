@@ -22,6 +22,7 @@
 #include "core/attempt/storing.h"
 #include "core/placement/capable.h"
 #include "core/request/request.h"
+#include "core/usage/job_class.h"
 #include "core/request/jobs/submission.h"
 #include "core/serving/service.h"
 #include "model/data/confinement.h"
@@ -486,13 +487,35 @@ bool nothing_to_do(struct request *request, const struct job_terms *terms,
     return true;
 }
 
-struct quota_party submission_party(const struct request *request, const Wafer__JobSpec *spec,
-                                    const char *queue)
+/* For a job that does not have its defaults yet. */
+static struct class_request class_request_of(const struct core *core, const struct job *previous,
+                                             uid_t uid, const Wafer__JobSpec *spec, const char *queue)
 {
-    return (struct quota_party){ .uid = request->uid,
-                                 .project = spec->project,
-                                 .pool = core_pool(request->core, queue),
-                                 .priority = spec->priority ? spec->priority->value : PRIORITY_DEFAULT };
+    const Wafer__SystemsSpec *systems = spec->systems;
+
+    return (struct class_request){
+        .previous = previous,
+        .uid = uid,
+        .spec = spec,
+        .pool = core_pool(core, queue),
+        .sized = spec,
+        .systems = program_whole_nodes(spec) ? systems->min : systems ? systems->count : 1,
+        .limit_us = spec->limit ? spec->limit->us ?: NO_LIMIT : 0,
+    };
+}
+
+int64_t submission_default_limit_us(const struct core *core, const struct job *previous, uid_t uid,
+                                    const Wafer__JobSpec *spec, const char *queue)
+{
+    const struct class_request request = class_request_of(core, previous, uid, spec, queue);
+
+    return quotas_default_limit_us(core, &request);
+}
+
+void spec_set_limit(Wafer__JobSpec *spec, int64_t limit_us)
+{
+    spec->limit = message_create(&wafer__limit__descriptor);
+    spec->limit->us = limit_us;
 }
 
 bool submission_find_origin(struct request *request, const Wafer__JobSpec *spec,
@@ -524,6 +547,7 @@ struct completed {
     Wafer__CodeSnapshot snapshot;
     Wafer__Limit limit;
     Wafer__Priority priority;
+    Wafer__Size memory;
 };
 
 /* The update of a service keeps its project. Other jobs get the caller's only project, if that
@@ -558,36 +582,71 @@ static bool is_slurm_pool(const struct core *core, const char *name)
 
 uint32_t submission_qos_priority(const struct core *core, const Wafer__JobSpec *spec)
 {
-    if (!core->qos.count || !spec->program || is_slurm_pool(core, spec->queue))
-        return 0;
-    return qos_priority(&core->qos, program_variable(spec->program, SCRIPT_QOS_VARIABLE));
+    const struct qos *qos = core->qos.count ? qos_find(&core->qos, spec_qos(core, spec)) : NULL;
+
+    return qos ? qos->priority : 0;
+}
+
+/* The choice of a default QOS reads all terms of the spec. The caller reports what is wrong. */
+static bool is_invalid(const Wafer__JobSpec *spec)
+{
+    struct bind_errors errors = {};
+    int r = job_spec_check(spec, NULL, &errors);
+
+    bind_errors_done(&errors);
+    return r < 0;
+}
+
+/* The default CPUs and memory of a program that requests none. An exclusive script has its hosts. */
+static void complete_requests(const struct core *core, const struct class_request *request,
+                              struct completed *ret)
+{
+    const struct quota_party party = { request->uid, ret->spec.project, request->pool,
+                                       class_choose(core, request) };
+    const struct quota_defaults defaults = quotas_defaults(core, &party);
+    Wafer__Program *program = &ret->program;
+
+    if (program->batch && program->batch->exclusive)
+        return;
+    if (defaults.of_cpus && !program_cpus(program, request->systems))
+        SET(program, cpus_per_task, defaults.of_cpus->defaults.cpus);
+    if (defaults.of_memory && !program_memory_bytes(program, request->systems) &&
+        !program_requests_all_memory(program)) {
+        wafer__size__init(&ret->memory);
+        ret->memory.bytes = defaults.of_memory->defaults.memory_bytes;
+        program->memory = &ret->memory;
+    }
 }
 
 static void complete(const struct request *request, const Wafer__JobSpec *spec,
                      struct completed *ret)
 {
     ret->spec = *spec;
-    if (spec->program && spec->program->snapshot) { /* whatever job the caller names */
+    if (spec->program) {
         ret->program = *spec->program;
+        ret->spec.program = &ret->program;
+    }
+    if (spec->program && spec->program->snapshot) { /* whatever job the caller names */
         ret->snapshot = *spec->program->snapshot;
         SET(&ret->snapshot, job, request->core->next_job);
         ret->program.snapshot = &ret->snapshot;
-        ret->spec.program = &ret->program;
     }
     if (!spec->queue)
         ret->spec.queue = request->core->pools[0].name;
     if (!spec->project)
         ret->spec.project = (char *)submission_default_project(request, spec);
-    struct quota_party party = submission_party(request, &ret->spec, ret->spec.queue);
-    uint32_t of_qos = submission_qos_priority(request->core, &ret->spec);
-    if (!spec->priority)
-        party.priority = of_qos ?: quotas_default_priority(request->core, &party, spec);
     wafer__priority__init(&ret->priority);
-    ret->priority.value = party.priority;
-    if (!spec->priority && (of_qos || party.priority != PRIORITY_DEFAULT))
+    ret->priority.value = spec->priority ? 0 : submission_qos_priority(request->core, &ret->spec);
+    if (ret->priority.value)
         ret->spec.priority = &ret->priority;
+    if (!quotas_exist(request->core) || (request->core->qos.count && is_invalid(&ret->spec)))
+        return;
+    const struct class_request class =
+        class_request_of(request->core, NULL, request->uid, &ret->spec, ret->spec.queue);
+    if (spec->program)
+        complete_requests(request->core, &class, ret);
     wafer__limit__init(&ret->limit);
-    ret->limit.us = spec->limit ? 0 : quotas_default_limit_us(request->core, &party, spec);
+    ret->limit.us = spec->limit ? 0 : quotas_default_limit_us(request->core, &class);
     if (ret->limit.us && !request_makes_replica(request))
         ret->spec.limit = &ret->limit;
 }
@@ -635,11 +694,25 @@ static void warn_of_slurm_options(struct request *request, const Wafer__JobSpec 
         request_warn(request, override_warning(pool, "account", account, pool->account));
         request_warn(request, override_warning(pool, "qos", qos, pool->qos));
     }
-    uint32_t of_qos = submission_qos_priority(request->core, spec);
-    if (of_qos && of_qos != spec->priority->value)
-        request_warn(request, text_format("QOS %s has no effect, because the job also sets a priority", qos));
-    else if (qos && !may_use_slurm && !qos_is_known(&request->core->qos, qos))
+    if (qos && !spec->qos && !may_use_slurm && !qos_is_known(&request->core->qos, qos))
         request_warn(request, qos_unknown_text(&request->core->qos, qos));
+}
+
+/* The --qos of a script may be that of another site, so only the key `qos` must be known. False:
+ * answered. */
+static bool check_qos(struct request *request, const Wafer__JobSpec *spec)
+{
+    const struct core *core = request->core;
+    uint32_t of_qos = submission_qos_priority(core, spec);
+
+    if (spec->qos && !qos_is_known(&core->qos, spec->qos)) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "qos", qos_unknown_text(&core->qos, spec->qos));
+        return false;
+    }
+    if (of_qos && of_qos != spec->priority->value)
+        request_warn(request, text_format("QOS %s has no effect, because the job also sets a priority",
+                                          spec_qos(core, spec)));
+    return true;
 }
 
 static char *container_warning(const struct core *core, struct lineage lineage)
@@ -662,7 +735,7 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
     const struct job_terms *terms = submission->terms;
     bool is_array = terms->array_first <= terms->array_last;
 
-    if (!submission_find_origin(request, spec, submission))
+    if (!check_qos(request, spec) || !submission_find_origin(request, spec, submission))
         return false;
     /* A replica may have to start again at any time. */
     if (submission->origin && submission->origin->in_place && request_makes_replica(request)) {

@@ -81,7 +81,7 @@ static Wafer__JobRow *row_of(struct request *request, const struct job *job)
     const struct job_source source = { &job->state, view, job_sized(job)->message,
                                        may(request, WAFER__ROLE__ACTION__read, job) };
 
-    SET(view, priority, job->spec->terms.priority);
+    SET(view, priority, job_priority(job));
     if (asked->with_details)
         view->use = resource_use_of_job(job);
     if (asked->with_estimates)

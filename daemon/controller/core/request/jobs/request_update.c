@@ -17,6 +17,7 @@
 #include "core/request/request.h"
 #include "core/request/jobs/submission.h"
 #include "model/program_resources.h"
+#include "core/usage/job_class.h"
 #include "model/relative_time.h"
 
 #define ASSIGNMENTS_MAX 32
@@ -32,11 +33,11 @@ static const struct {
     { "limit", true },    { "priority", true }, { "labels", true }, { "title", true },
     { "deadline", true }, { "systems", false }, { "begin", false }, { "reservation", false },
     { "queue", false }, { "array", true }, { "program.env.SLURM_JOB_NAME", true },
-    { "project", false }, { "stop.idle_gpus", true }, { QOS_KEY, true },
+    { "project", false }, { "stop.idle_gpus", true }, { QOS_KEY, true }, { "qos", true },
 };
 
 #define FIELDS_TEXT                                                                                \
-    "you can change limit, priority, labels, title, deadline and the % of array; if pending, also " \
+    "you can change limit, priority, qos, labels, title, deadline and the % of array; if pending, also " \
     "systems, begin, project, reservation and queue"
 
 /* NULL: no such field may change. */
@@ -174,13 +175,17 @@ static bool sets_count(const Wafer__UpdateRequest *asked)
     return has_assignment(asked, "systems=") || has_assignment(asked, "systems.count=");
 }
 
-/* A new QOS also sets the priority. If it names none, restore_defaults() gives the default. */
+/* A new QOS also sets the priority. If it names none, the job gets the default. */
 static bool apply_qos(struct request *request, const struct job *job, Wafer__JobSpec *spec)
 {
-    if (!has_assignment(request->message->update, QOS_KEY "="))
+    bool is_of_script = has_assignment(request->message->update, QOS_KEY "=");
+
+    if (!is_of_script && !has_assignment(request->message->update, "qos="))
         return true;
-    const struct pool *pool = core_pool(request->core, spec->queue);
-    const char *name = spec->program ? program_variable(spec->program, SCRIPT_QOS_VARIABLE) : NULL;
+    if (is_of_script)
+        free(TAKE(spec->qos));
+    const struct pool *pool = is_of_script ? core_pool(request->core, spec->queue) : NULL;
+    const char *name = spec_qos(request->core, spec);
     if (pool && pool->is_slurm)
         return refuse_field(request, job, "qos", text_copy("cannot be changed in a Slurm pool"));
     if (!qos_is_known(&request->core->qos, name ?: "normal"))
@@ -280,22 +285,15 @@ static bool read_after(struct request *request, const struct job *job, struct ch
            refuse_field(request, job, "after", text_copy("is circular: the job would wait for itself"));
 }
 
-/* A priority or time limit that the update removes gets the default of the job's new quotas. */
-static void restore_defaults(const struct request *request, const struct job *job, Wafer__JobSpec *spec)
+/* A time limit that the update removes gets the default of the job's new quotas. */
+static void restore_limit(const struct core *core, const struct job *job, Wafer__JobSpec *spec)
 {
-    const struct core *core = request->core;
-    struct quota_party party = submission_party(request, spec, job_is_moved(job) ? job_queue(job) : spec->queue);
-
-    party.uid = job->state.uid;
-    if (!spec->priority && job->spec->message->priority)
-        party.priority = quotas_default_priority(core, &party, spec);
-    if (!spec->priority && party.priority != PRIORITY_DEFAULT) {
-        spec->priority = message_create(&wafer__priority__descriptor);
-        spec->priority->value = party.priority;
-    }
-    bool loses_limit = !spec->limit && job->spec->terms.limit_us && !job_is_replica(core, job);
-    if (loses_limit && quotas_default_limit_us(core, &party, spec))
-        quotas_set_limit(spec, quotas_default_limit_us(core, &party, spec));
+    if (spec->limit || !job->spec->terms.limit_us || job_is_replica(core, job))
+        return;
+    int64_t limit_us = submission_default_limit_us(core, job, job->state.uid, spec,
+                                                   job_is_moved(job) ? job_queue(job) : spec->queue);
+    if (limit_us)
+        spec_set_limit(spec, limit_us);
 }
 
 static bool change_make(struct request *request, const struct job *job, struct change *ret)
@@ -332,7 +330,7 @@ static bool change_make(struct request *request, const struct job *job, struct c
         return false;
     if (is_other_project(job, change.spec->project))
         follow_project(change.spec);
-    restore_defaults(request, job, change.spec);
+    restore_limit(request->core, job, change.spec);
     job_terms(change.spec, &change.terms);
     change.other_count = sets_count(asked) && change.terms.systems_count != change.from_count;
     change.other_limit = change.terms.limit_us != before->limit_us;
@@ -375,7 +373,7 @@ static void record_carried_approval(struct request *request, const struct job *j
     core_record(request->core, &record);
 }
 
-/* `waiting` counts the pending and held jobs to which the request gives other quotas. */
+/* `waiting` counts the pending and held jobs that the request changes. */
 static bool may_change(struct request *request, const struct job *job, struct change *change,
                        uint64_t *waiting)
 {
@@ -395,8 +393,7 @@ static bool may_change(struct request *request, const struct job *job, struct ch
         return false;
     if (change->other_limit && !limit_is_ahead(request, job, change->terms.limit_us))
         return false;
-    bool has_other_project = is_other_project(job, change->spec->project);
-    *waiting += !job_has_systems(job) && (change->other_priority || has_other_queue || has_other_project);
+    *waiting += !job_has_systems(job); /* it counts only in the scopes that the job enters */
     const struct admission admission = {
         .previous = job,
         .waiting_count = *waiting,
@@ -461,10 +458,6 @@ static void update(struct request *request, struct job *job, const struct change
         next.queue = NULL;
     if (change->other_count && next.used) {
         SET(&used, accepted_epoch, next.epoch);
-        next.used = &used;
-    }
-    if (change->other_priority && job_has_systems(job)) {
-        SET(&used, priority_since_us, request->core->now_us);
         next.used = &used;
     }
     if (change->after) {

@@ -58,9 +58,10 @@ ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_by
  * `body_hash`: of all that is asked for. `ret` is what the request is known by from now on. */
 bool request_is_known(struct request *request, const char *key, uint64_t body_hash,
                       Wafer__KeyState *ret);
-/* Whom the job would be counted for. */
-struct quota_party submission_party(const struct request *request, const Wafer__JobSpec *spec,
-                                    const char *queue);
+/* The time limit that the quotas give a job of `uid` in `queue` that names none; 0: none. */
+int64_t submission_default_limit_us(const struct core *core, const struct job *previous, uid_t uid,
+                                    const Wafer__JobSpec *spec, const char *queue);
+void spec_set_limit(Wafer__JobSpec *spec, int64_t limit_us); /* which has none */
 
 /* By the rules of the schema; `job` 0: a new one. False: answered. */
 bool spec_is_valid(struct request *request, uint64_t job, const Wafer__JobSpec *spec);
@@ -69,7 +70,7 @@ bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec
                              const struct job_terms *terms);
 /* The caller's only project, unless it could refuse a job that is accepted without one; or NULL. */
 const char *submission_default_project(const struct request *request, const Wafer__JobSpec *spec);
-/* The priority that the job's --qos chooses, or 0. In a Slurm pool, the QOS is Slurm's. */
+/* The priority that the job's QOS chooses, or 0. */
 uint32_t submission_qos_priority(const struct core *core, const Wafer__JobSpec *spec);
 /* The checkpoint is where the job ends. True: answered. */
 bool nothing_to_do(struct request *request, const struct job_terms *terms,

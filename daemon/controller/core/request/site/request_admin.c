@@ -12,6 +12,7 @@
 #include "core/cluster/hosts.h"
 #include "core/attempt/storing.h"
 #include "core/explain/view.h"
+#include "core/explain/quota_view.h"
 #include "core/request/request.h"
 #include "model/fault.h"
 
@@ -343,7 +344,7 @@ static Wafer__Queue *view_queue(const struct core *core, const struct pool *pool
         if (queue->state.has_since_us)
             view->since = view_time(queue->state.since_us);
     }
-    VIEW_LIMITS(view, &pool->quota.limits);
+    view_queue_limits(pool, view);
     count_jobs(core, pool, view);
     count_systems(core, pool, view);
     capacity_view_queue(pool, view);
@@ -420,27 +421,6 @@ static void add_roles(const struct rights *rights, Wafer__Whoami *ret)
     }
 }
 
-/* What the rules of the site say of this user. */
-static void add_quota(const struct request *request, Wafer__Whoami__Limits *ret)
-{
-    const struct quota_party party = { .uid = request->uid };
-    struct quota_limits limits[QUOTA_KINDS];
-
-    quotas_limits(request->core, &party, limits);
-    const struct quota_limits *own = &limits[QUOTA_USER];
-    if (own->systems != QUOTA_UNLIMITED)
-        SET(ret, systems_at_once, own->systems);
-    if (own->pending != QUOTA_UNLIMITED)
-        SET(ret, pending, own->pending);
-    if (own->array < ret->array_elements)
-        ret->array_elements = own->array;
-    if (own->limit_max_us != INT64_MAX)
-        SET(ret, limit_max_s, own->limit_max_us / SECOND_US);
-    if (own->limit_default_us)
-        SET(ret, limit_default_s, own->limit_default_us / SECOND_US);
-    ret->priority_max = quota_priority_text(own);
-}
-
 /* For those who could also send SIGHUP. Roles do not decide: a reload is how they are repaired. */
 void on_reload(struct request *request)
 {
@@ -493,7 +473,7 @@ void on_whoami(struct request *request)
     SET(view->limits, array_elements, LIMIT_ARRAY_ELEMENTS);
     SET(view->limits, systems, LIMIT_SYSTEMS);
     SET(view->limits, string_bytes, LIMIT_STRING_BYTES);
-    add_quota(request, view->limits);
+    view_user_limits(request->core, request->uid, view->limits);
     effect_reply(request->core, request->input, response);
 }
 

@@ -1,178 +1,22 @@
-/* Quotas: the defaults that they give a job, their use, and overrides. */
+/* The requests that list quotas and override them. */
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
 #include "base/buffer.h"
-#include "base/decimal.h"
-#include "base/duration.h"
 #include "base/hint.h"
+#include "base/keyword.h"
 #include "base/memory.h"
-#include "base/size.h"
+#include "core/explain/quota_view.h"
 #include "core/governance/users.h"
 #include "core/request/request.h"
 #include "core/usage/accounts.h"
 #include "core/usage/meters.h"
-#include "core/usage/storage.h"
+#include "core/usage/rule_keys.h"
 #include "model/bind/bind.h"
-#include "model/bind/bind_field.h"
 #include "model/job_name.h"
-#include "model/bind/priority.h"
-
-/* ---- defaults ---- */
-
-char *quota_priority_text(const struct quota_limits *limits)
-{
-    char text[PRIORITY_TEXT_SIZE];
-
-    priority_format(limits->priority_max, text);
-    return limits->priority_max ? text_copy(text) : NULL;
-}
-
-static struct quota_defaults defaults_of(const struct core *core, const struct quota_party *party)
-{
-    struct quota_defaults defaults = QUOTA_DEFAULTS_NONE;
-    struct quota_terms terms[JOB_RULES_MAX];
-
-    for (size_t i = 0, count = quotas_select(core, party, terms); i < count; i++)
-        quota_defaults_add(&defaults, terms[i].kind, &terms[i].limits);
-    return defaults;
-}
-
-int64_t quotas_default_limit_us(const struct core *core, const struct quota_party *party,
-                                const Wafer__JobSpec *spec)
-{
-    int64_t limit_us = defaults_of(core, party).limit_us;
-    struct quota_party there = *party;
-    struct quota_terms terms[JOB_RULES_MAX];
-
-    there.pool = spec->fallback ? core_pool(core, spec->fallback->pool) : NULL;
-    for (size_t i = 0, count = there.pool ? quotas_select(core, &there, terms) : 0; i < count; i++)
-        if (terms[i].limits.limit_max_us < limit_us)
-            limit_us = terms[i].limits.limit_max_us;
-    return limit_us < INT64_MAX ? limit_us : 0;
-}
-
-/* `priority`, or the highest that the job's fallback pool allows if that is lower. */
-static uint32_t within_fallback(const struct core *core, struct quota_party party,
-                                const Wafer__JobSpec *spec, uint32_t priority)
-{
-    party.pool = spec->fallback ? core_pool(core, spec->fallback->pool) : NULL;
-    uint32_t most = party.pool ? defaults_of(core, &party).priority_max : 0;
-    return most > priority ? most : priority;
-}
-
-uint32_t quotas_max_priority(const struct core *core, const struct quota_party *party,
-                             const Wafer__JobSpec *spec)
-{
-    return within_fallback(core, *party, spec, defaults_of(core, party).priority_max);
-}
-
-uint32_t quotas_default_priority(const struct core *core, const struct quota_party *party,
-                                 const Wafer__JobSpec *spec)
-{
-    return within_fallback(core, *party, spec, defaults_of(core, party).priority);
-}
-
-void quotas_set_limit(Wafer__JobSpec *spec, int64_t limit_us)
-{
-    spec->limit = NEW(Wafer__Limit);
-    wafer__limit__init(spec->limit);
-    spec->limit->us = limit_us;
-}
 
 /* ---- what is used ---- */
-
-static void view_windows(const struct core *core, const struct quota *quota, Wafer__Quota *ret)
-{
-    const struct quota_limits *limits = &quota->limits;
-    const struct meter_reading used = meter_reading(core, quota);
-
-    if (limits->system_us != INT64_MAX) {
-        SET(ret, system_s, used.system_us / SECOND_US);
-        if (limits->system_since_us > core->now_us)
-            ret->system_renewal = meter_since_text(limits);
-        else if (limits->system_since_us == quota_hours_begin_us(limits, core->now_us))
-            ret->system_since = meter_since_text(limits);
-        SET(ret, system_max_s, limits->system_us / SECOND_US);
-        SET(ret, system_window_s, (int64_t)limits->system_days * (24 * HOUR_US / SECOND_US));
-    }
-    if (!limits->currency)
-        return;
-    ret->cost = hundredths_text(used.cost_micro);
-    ret->currency = text_copy(limits->currency);
-    if (limits->warn_micro != INT64_MAX)
-        ret->budget_soft = hundredths_text(limits->warn_micro);
-    if (limits->budget_micro != INT64_MAX)
-        ret->budget_hard = hundredths_text(limits->budget_micro);
-    SET(ret, budget_window_s, (int64_t)limits->budget_days * (24 * HOUR_US / SECOND_US));
-}
-
-static Wafer__QuotaSelector *view_only(const struct quota_only *only)
-{
-    Wafer__QuotaSelector *view = message_create(&wafer__quota_selector__descriptor);
-
-    for (size_t i = 0; i < only->pool_count; i++)
-        MESSAGE_APPEND(view, pools, text_copy(only->pools[i]));
-    for (unsigned level = 0; level < PRIORITY_LEVELS; level++) {
-        if (!(only->levels & 1U << level))
-            continue;
-        Wafer__Priority *priority = message_create(&wafer__priority__descriptor);
-        priority->value = priority_of_level(level);
-        MESSAGE_APPEND(view, priorities, priority);
-    }
-    return view;
-}
-
-static void view_job_limits(const struct quota_limits *limits, Wafer__Quota *ret)
-{
-    if (limits->submitted != QUOTA_UNLIMITED)
-        SET(ret, submitted_max, limits->submitted);
-    if (limits->job_systems_min)
-        SET(ret, job_systems_min, limits->job_systems_min);
-    if (limits->job_systems_max != QUOTA_UNLIMITED)
-        SET(ret, job_systems_max, limits->job_systems_max);
-    if (limits->limit_min_us)
-        SET(ret, limit_min_s, limits->limit_min_us / SECOND_US);
-    if (limits->grace_max_us != INT64_MAX)
-        SET(ret, grace_max_s, limits->grace_max_us / SECOND_US);
-}
-
-Wafer__Quota *view_quota(const struct core *core, const struct quota *quota)
-{
-    Wafer__Quota *view = NEW(Wafer__Quota);
-
-    wafer__quota__init(view);
-    view->kind = (Wafer__Quota__Kind)quota->kind;
-    if (quota->kind == QUOTA_USER)
-        SET(view, uid, quota->uid);
-    view->name = text_copy(quota->name);
-    SET(view, systems_used, quota->used);
-    SET(view, running, quota->running);
-    SET(view, pending, quota->pending);
-    VIEW_LIMITS(view, &quota->limits);
-    for (size_t i = 0; i < quota->limits.pool_count; i++)
-        MESSAGE_APPEND(view, pools, text_copy(quota->limits.pools[i]));
-    if (quota->limits.running != QUOTA_UNLIMITED)
-        SET(view, running_max, quota->limits.running);
-    if (quota->limits.priority_default)
-        view->priority_default = text_format("p%u", priority_level(quota->limits.priority_default));
-    view_job_limits(&quota->limits, view);
-    view_windows(core, quota, view);
-    if (quota->limits.only.text) {
-        view->only = view_only(&quota->limits.only);
-        SET(view, rule, quota->limits.rule);
-        SET(view, by_hand, false);
-        return view;
-    }
-    SET(view, by_hand, quota_set_by_hand(core, quota->kind, quota->uid, quota->name) != NULL);
-    if (quota->kind != QUOTA_QUEUE)
-        SET(view, storage_bytes, storage_used(core, quota));
-    int64_t limit_bytes = storage_limit(core, quota->kind, quota->limits.storage_bytes);
-    if (limit_bytes)
-        SET(view, storage_max_bytes, limit_bytes);
-    return view;
-}
 
 struct listing {
     struct request *request;
@@ -180,53 +24,36 @@ struct listing {
     size_t capacity, selective_capacity;
 };
 
-/* Add the quota of a user, project or queue, and then its quotas with `only`. */
-static void add(struct listing *listing, const struct quota *quota)
+/* Add the plain scope of a user, project or queue, and then its selective ones. */
+static void add(struct listing *listing, enum quota_kind kind, uid_t uid, const char *name)
 {
     Wafer__QuotaList *list = listing->list;
     const struct core *core = listing->request->core;
-    struct quota_walk walk = quota_selective_rules(core, quota->kind, quota->uid, quota->name);
-    struct quota empty;
+    struct quota_walk walk = quota_selective_rules(core, kind, uid, name);
+    struct quota_scope scope = quota_plain_scope(core, kind, uid, name);
 
     ARRAY_RESERVE(list->items, list->n_items, listing->capacity);
-    list->items[list->n_items++] = view_quota(core, quota);
-    for (const struct quota_rule *rule; (rule = quota_walk_next(&walk));) {
-        const struct quota_terms terms = { quota->kind, quota->uid, quota->name, rule->limits };
-        if (quota->kind == QUOTA_QUEUE && !quota_only_has_pool(&rule->limits.only, quota->name))
+    list->items[list->n_items++] = view_quota(core, &scope);
+    while ((scope.rule = quota_walk_next(&walk))) {
+        const struct quota_only *only = &scope.rule->only;
+        if (kind != QUOTA_USER && !names_allow(kind == QUOTA_QUEUE ? &only->pools : &only->projects, name))
             continue;
         ARRAY_RESERVE(list->selective, list->n_selective, listing->selective_capacity);
-        list->selective[list->n_selective++] = view_quota(core, quota_find(core, &terms, &empty));
+        list->selective[list->n_selective++] = view_quota(core, &scope);
     }
 }
 
-/* Who has no job is there nevertheless, with what he may use. */
-static void add_user(struct listing *listing, uid_t uid)
+static const struct quota_owner *project_with_jobs(const struct core *core, const char *name)
 {
-    const struct core *core = listing->request->core;
-    const struct quota *known = quota_of_user(core, uid);
-    const struct quota_party party = { .uid = uid };
-    struct quota_limits limits[QUOTA_KINDS];
-    struct quota none;
-
-    quotas_limits(core, &party, limits);
-    quota_init(&none, QUOTA_USER, NULL);
-    none.uid = uid;
-    none.limits = limits[QUOTA_USER];
-    add(listing, known ? known : &none);
+    return quota_owner_find(core, QUOTA_PROJECT, 0, name);
 }
 
-static void add_project(struct listing *listing, const char *name)
+static bool has_jobs_of(const struct quota_owner *project, uid_t uid)
 {
-    const struct core *core = listing->request->core;
-    const struct quota *known = quota_of_project(core, name);
-    const struct quota_party party = { .project = name };
-    struct quota_limits limits[QUOTA_KINDS];
-    struct quota none;
-
-    quotas_limits(core, &party, limits);
-    quota_init(&none, QUOTA_PROJECT, name);
-    none.limits = limits[QUOTA_PROJECT];
-    add(listing, known ? known : &none);
+    list_foreach (&project->accounts, link)
+        if (CONTAINER_OF(link, struct owner_link, link)->account->uid == uid)
+            return true;
+    return false;
 }
 
 static bool sees_user(const struct request *request, uid_t uid)
@@ -246,15 +73,9 @@ static bool sees_others_of(const struct request *request, const char *project)
 /* Who may see the jobs of others there, or has some himself. */
 static bool sees_project(const struct request *request, const char *name)
 {
-    const struct quota *quota = quota_of_project(request->core, name);
-    size_t cursor = 0;
+    const struct quota_owner *project = project_with_jobs(request->core, name);
 
-    if (sees_others_of(request, name))
-        return true;
-    for (struct job *job; quota && (job = ids_next(&request->core->jobs, &cursor));)
-        if (job_party_quota(job, QUOTA_PROJECT) == quota && job->state.uid == request->uid)
-            return true;
-    return false;
+    return sees_others_of(request, name) || (project && has_jobs_of(project, request->uid));
 }
 
 static bool sees_queues(const struct request *request)
@@ -278,12 +99,12 @@ static void add_limited(struct listing *listing, enum quota_kind kind, uid_t uid
 {
     const struct request *request = listing->request;
 
-    if (kind == QUOTA_USER && uid != request->uid && !quota_of_user(request->core, uid) &&
+    if (kind == QUOTA_USER && uid != request->uid && !quota_owner_find(request->core, kind, uid, NULL) &&
         sees_user(request, uid))
-        add_user(listing, uid);
-    if (kind == QUOTA_PROJECT && !quota_of_project(request->core, name) &&
+        add(listing, QUOTA_USER, uid, NULL);
+    if (kind == QUOTA_PROJECT && !project_with_jobs(request->core, name) &&
         sees_project(request, name))
-        add_project(listing, name);
+        add(listing, QUOTA_PROJECT, 0, name);
 }
 
 /* The users who have stored data, but neither jobs nor limits of their own. */
@@ -300,27 +121,6 @@ static void add_holders(struct listing *listing)
     }
 }
 
-/* sees_project() of each would walk over all jobs as often as there are projects. */
-static void add_projects(struct listing *listing)
-{
-    const struct request *request = listing->request;
-    const struct core *core = request->core;
-    struct map own = MAP_EMPTY; /* in which the caller has jobs, by their address */
-    size_t cursor = 0;
-
-    for (struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        struct quota *quota = job_party_quota(job, QUOTA_PROJECT);
-        if (quota && job->state.uid == request->uid)
-            map_put(&own, (uintptr_t)quota, quota);
-    }
-    cursor = 0;
-    for (struct quota *quota; (quota = map_next(&core->project_quotas, &cursor));)
-        for (; quota; quota = quota->next)
-            if (map_get(&own, (uintptr_t)quota) || sees_others_of(request, quota->name))
-                add(listing, quota);
-    map_done(&own);
-}
-
 /* All that the caller may see, of those that have jobs or limits of their own. */
 static void add_all(struct listing *listing)
 {
@@ -328,12 +128,16 @@ static void add_all(struct listing *listing)
     const struct core *core = request->core;
     size_t cursor = 0;
 
-    add_user(listing, request->uid);
-    for (struct quota *quota; (quota = map_next(&core->user_quotas, &cursor));)
-        if (quota->uid != request->uid && sees_user(request, quota->uid))
-            add(listing, quota);
+    add(listing, QUOTA_USER, request->uid, NULL);
+    for (struct quota_owner *user; (user = map_next(&core->owners[QUOTA_USER], &cursor));)
+        if (user->uid != request->uid && sees_user(request, user->uid))
+            add(listing, QUOTA_USER, user->uid, NULL);
     add_holders(listing);
-    add_projects(listing);
+    cursor = 0;
+    for (struct quota_owner *project; (project = map_next(&core->owners[QUOTA_PROJECT], &cursor));)
+        for (; project; project = project->next)
+            if (sees_project(request, project->name))
+                add(listing, QUOTA_PROJECT, 0, project->name);
     for (size_t i = 0; i < core->quota_policy.count; i++) {
         const struct quota_rule *rule = core->quota_policy.sorted[i];
         if (i && quota_rules_share_party(core->quota_policy.sorted[i - 1], rule))
@@ -351,7 +155,7 @@ static void add_all(struct listing *listing)
     }
     if (sees_queues(request))
         for (size_t i = 0; i < core->pool_count; i++)
-            add(listing, &core->pools[i].quota);
+            add(listing, QUOTA_QUEUE, 0, core->pools[i].name);
 }
 
 static Wafer__Response *begin_list(struct listing *ret, struct request *request)
@@ -418,17 +222,17 @@ static bool add_named(struct listing *listing)
     bool may_queue = !asked->queue || sees_queues(request);
 
     if (asked->has_uid && may_user)
-        add_user(listing, asked->uid);
+        add(listing, QUOTA_USER, asked->uid, NULL);
     /* Any name may be that of a project: this one is, if something is known of it. */
     if (asked->project && may_project &&
-        (quota_of_project(core, asked->project) ||
+        (project_with_jobs(core, asked->project) ||
          quota_has_rule(core, QUOTA_PROJECT, 0, asked->project) ||
          quota_set_by_hand(core, QUOTA_PROJECT, 0, asked->project)))
-        add_project(listing, asked->project);
+        add(listing, QUOTA_PROJECT, 0, asked->project);
     if (pool && may_queue)
-        add(listing, &pool->quota);
+        add(listing, QUOTA_QUEUE, 0, pool->name);
     if (asked->project && !listing->list->n_items && sees_balance(request, asked->project))
-        add_project(listing, asked->project);
+        add(listing, QUOTA_PROJECT, 0, asked->project);
     return may_user && may_project && may_queue;
 }
 
@@ -477,7 +281,9 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
     const char *field = NULL;
     owned(free) char *why = NULL;
 
-    if (bind_check(&rule->base, NULL, &errors) < 0) {
+    if (bind_check(&rule->base, NULL, &errors) == 0)
+        rule_keys_read(&(struct quota_rule){}, rule, request->core->pools[0].currency, &errors);
+    if (errors.count) {
         field = errors.items[0].field;
         why = text_copy(errors.items[0].text);
     } else if (parties != 1 || rule->has_every || rule->user) {
@@ -494,18 +300,15 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
     } else if (rule->n_pools) {
         field = "pools";
         why = text_copy("pools can be changed only in scheduling.yaml");
-    } else if (rule->budget) {
-        field = "budget";
+    } else if (rule->budget || (rule->used && (rule->used->cost || (rule->used->warn && rule->used->warn->cost)))) {
+        field = rule->budget ? "budget" : "used.cost";
         why = text_copy("budgets can be changed only in scheduling.yaml");
     } else if (rule->only) {
         field = "only";
         why = text_copy("rules with 'only' can be changed only in scheduling.yaml");
-    } else if (rule->default_priority && rule->default_priority->value <= PRIORITY_OPERATOR) {
-        field = "default_priority";
-        why = text_copy("p0 is reserved for operators, and cannot be a default");
-    } else if (rule->system_hours) {
-        field = rule->system_hours->since ? "system_hours" : "system_hours.window";
-        why = quota_hours_error(rule->system_hours);
+    } else if (rule->default_ && rule->default_->n_qos) {
+        field = "default.qos";
+        why = text_copy("the default QOS can be changed only in scheduling.yaml");
     }
     if (why)
         refuse(request, 0, "E_FIELD", EX_DATAERR, field, text_copy(why));
@@ -513,54 +316,16 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
     return !why;
 }
 
-static void add_count(struct buffer *text, const char *name, bool is_set, uint32_t count)
+static void add_key(void *text, const char *path, const char *value)
 {
-    if (is_set)
-        buffer_format(text, ", %s %u", name, count);
-}
-
-static void add_duration(struct buffer *text, const char *name, const Wafer__Duration *duration)
-{
-    char room[DURATION_TEXT_SIZE];
-
-    if (!duration)
-        return;
-    duration_format(duration->us, room);
-    buffer_format(text, ", %s %s", name, room);
+    if (!keyword_in(path, "uid project queue"))
+        buffer_format(text, ", %s %s", path, value);
 }
 
 /* ", systems 8, max_limit 2h"; empty: it limits nothing. */
 static void add_limits(struct buffer *text, const Wafer__QuotaRule *rule)
 {
-    add_count(text, "systems", rule->has_systems, rule->systems);
-    add_count(text, "running", rule->has_running, rule->running);
-    add_count(text, "pending", rule->has_pending, rule->pending);
-    add_count(text, "array", rule->has_array, rule->array);
-    add_count(text, "submitted", rule->has_submitted, rule->submitted);
-    add_count(text, "min_systems", rule->has_min_systems, rule->min_systems);
-    add_count(text, "max_systems", rule->has_max_systems, rule->max_systems);
-    add_duration(text, "max_grace", rule->max_grace);
-    add_duration(text, "min_limit", rule->min_limit);
-    add_duration(text, "max_limit", rule->max_limit);
-    add_duration(text, "default_limit", rule->default_limit);
-    if (rule->max_priority) {
-        char priority[PRIORITY_TEXT_SIZE];
-        priority_format(rule->max_priority->value, priority);
-        buffer_format(text, ", max_priority %s", priority);
-    }
-    if (rule->default_priority)
-        buffer_format(text, ", default_priority p%u", priority_level(rule->default_priority->value));
-    if (rule->storage) {
-        char size[SIZE_TEXT_SIZE];
-        size_format(rule->storage->bytes, size);
-        buffer_format(text, ", storage %s", size);
-    }
-    if (rule->system_hours) {
-        add_count(text, "system_hours", true, rule->system_hours->max);
-        add_duration(text, "in", rule->system_hours->window);
-        if (rule->system_hours->since)
-            buffer_format(text, ", since %s", rule->system_hours->since);
-    }
+    bind_leaves(&rule->base, add_key, text);
 }
 
 static void add_party(struct buffer *text, const struct core *core, const Wafer__QuotaState *state)
@@ -628,22 +393,40 @@ static char *override_warning(const Wafer__QuotaList *list)
     return text.length ? buffer_text(&text) : NULL;
 }
 
+struct keys {
+    struct strings kept;
+    struct buffer dropped;
+};
+
+static void keep_key(void *userdata, const char *path, const char *value)
+{
+    strings_add(&((struct keys *)userdata)->kept, text_copy(path));
+}
+
+static void drop_key(void *userdata, const char *path, const char *value)
+{
+    struct keys *keys = userdata;
+
+    if (!names_allow(&keys->kept, path))
+        buffer_format(&keys->dropped, "%s%s", keys->dropped.length ? ", " : "", path);
+}
+
 /* Names the keys of the override `before` that `after` lacks. NULL if there are none. */
 static char *dropped_keys_warning(const Wafer__QuotaRule *before, const Wafer__QuotaRule *after)
 {
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    struct keys keys = { .dropped = BUFFER_EMPTY };
 
-    for (unsigned i = 0; before && i < wafer__quota_rule__descriptor.n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &wafer__quota_rule__descriptor.fields[i];
-        if (field_is_set(&before->base, field) && !field_is_set(&after->base, field))
-            buffer_format(&text, "%s%s", text.length ? ", " : "", field->name);
-    }
-    if (!text.length)
+    if (!before)
         return NULL;
-    owned(free) char *keys = buffer_text(&text);
-    return text_format("this override replaces the previous one and drops these keys: %s; "
-                       "to keep them, set all keys in one command",
-                       keys);
+    bind_leaves(&after->base, keep_key, &keys);
+    bind_leaves(&before->base, drop_key, &keys);
+    owned(free) char *dropped = buffer_text(&keys.dropped);
+    strings_done(&keys.kept);
+    buffer_done(&keys.dropped);
+    return *dropped ? text_format("this override replaces the previous one and drops these keys: %s; "
+                                  "to keep them, set all keys in one command",
+                                  dropped)
+                    : NULL;
 }
 
 /* NULL if the project is known, or if roles.yaml names no projects, so that any name is valid. */
@@ -657,7 +440,7 @@ static char *unknown_project_warning(const struct core *core, const char *projec
         names_projects |= roles->bindings[i]->n_projects > 0;
     bool is_in_policy =
         access_has_project(core->access, project) || quota_has_rule(core, QUOTA_PROJECT, 0, project);
-    bool is_used = quota_of_project(core, project) || accounts_sum(core, &filter, 0).system_us > 0;
+    bool is_used = project_with_jobs(core, project) || accounts_sum(core, &filter, 0).system_us > 0;
     if (!names_projects || is_in_policy || is_used)
         return NULL;
     return text_format("unknown project '%s': no binding or quota rule names it, and it has no usage",
@@ -692,12 +475,7 @@ void on_quota_set(struct request *request)
     record_rule(request, &next, limits.length > 0);
     quotas_renew(core);
     Wafer__Response *response = begin_list(&listing, request);
-    if (kind == QUOTA_USER)
-        add_user(&listing, rule->uid);
-    else if (kind == QUOTA_PROJECT)
-        add_project(&listing, rule->project);
-    else
-        add(&listing, &core_pool(core, rule->queue)->quota);
+    add(&listing, kind, rule->uid, name);
     if (limits.length)
         response->warning = override_warning(listing.list);
     answer_list(&listing, response);

@@ -44,16 +44,15 @@ static struct row row_of(const struct request *request, const struct account *ac
 {
     const Wafer__UsageRequest *asked = request->message->usage;
     const char *currency = request->core->pools[0].currency; /* all pools have the same one */
+    const struct quota_only only = { .levels = asked->by_priority ? 1U << level : 0 };
 
     return (struct row){ .project = asked->by_project ? account->project : "",
                          .pool = asked->by_pool ? account->pool : "",
                          .currency = currency,
                          .uid = asked->by_user ? account->uid : 0,
                          .level = level,
-                         .sum = asked->by_priority
-                                    ? account_at_level(request->core, account, level, since_us,
-                                                       until_us)
-                                    : account_between(request->core, account, since_us, until_us) };
+                         .sum =
+                             account_between(request->core, account, &only, since_us, until_us) };
 }
 
 /* Sort the rows and add up those with equal keys. Returns the new count. */
