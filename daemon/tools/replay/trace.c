@@ -151,7 +151,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
         .has_wait = has_wait,
         .is_running = entry->is_running,
         .cpus = positive_or_zero(entry->cpus),
-        .host_memory_bytes = entry->host_memory_bytes > 0 ? (uint64_t)entry->host_memory_bytes : 0,
+        .host_memory_bytes = entry->host_memory_bytes > 0 && entry->host_memory_bytes < INT64_MAX / 2 ? (uint64_t)entry->host_memory_bytes : 0,
         .id_hash = entry->id_hash,
         .line = line->number,
     };

@@ -97,6 +97,7 @@ struct trace {
     bool is_table;
     enum trace_unit unit;
     bool ignores_gpus; /* the unit is a node, but AllocTRES gives some job's GPUs */
+    bool has_cpus, has_memory; /* a table has a column for it, or some SWF job has a value */
     bool has_steps;    /* rows were ignored as Slurm job steps */
     struct trace_omission omissions[TRACE_CAUSES];
     struct trace_change *changes;

@@ -197,6 +197,8 @@ void trace_read_swf(struct trace *trace, struct trace_splits *splits, const stru
         .cpus = processors,
         .host_memory_bytes = total_bytes(columns[MEMORY], processors),
     };
+    trace->has_cpus = true;
+    trace->has_memory |= entry.host_memory_bytes > 0;
     if (entry.id >= 0 && columns[STATUS] >= PART_CONTINUED && columns[STATUS] <= PART_FAILED)
         add_part(splits, line, &entry, columns[STATUS] != PART_CONTINUED);
     else

@@ -558,6 +558,9 @@ int trace_table_read(struct trace_table *table, struct trace *trace, struct line
     uint64_t first = 0;
     int r = 0;
 
+    bool has_tres = table->titles[ALLOCATED_TRES] || table->titles[REQUESTED_TRES];
+    trace->has_cpus = has_tres || table->titles[ALLOCATED_CPUS] || table->titles[REQUESTED_CPUS];
+    trace->has_memory = has_tres || table->titles[REQUESTED_MEMORY];
     trace->unit = unit_of(table);
     while (table->row_lines < ROW_LINES_MAX && !trace_is_too_long(trace) &&
            (r = lines_next(lines, &line, diag)) > 0) {

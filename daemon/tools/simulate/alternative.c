@@ -240,6 +240,8 @@ static void divide_nodes(struct alternative *alternative, size_t i)
                                 terms->name, platform->hardware->devices));
     alternative->details[i].node_gpus = platform->hardware->devices;
     terms->price_micro /= platform->hardware->devices;
+    terms->prices[RESOURCE_SYSTEMS] /= platform->hardware->devices;
+    terms->prices[RESOURCE_NODES] /= platform->hardware->devices;
     terms->gpus = 0;
     machine_keep_one_device(platform);
 }

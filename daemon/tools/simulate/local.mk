@@ -8,6 +8,7 @@ libsimulate_a_SOURCES = \
   daemon/tools/simulate/summary.c daemon/tools/simulate/summary.h \
   daemon/tools/simulate/timeline.c daemon/tools/simulate/timeline.h \
   daemon/tools/simulate/trace_input.c daemon/tools/simulate/trace_input.h \
+  daemon/tools/simulate/trace_resources.c daemon/tools/simulate/trace_resources.h \
   daemon/tools/simulate/trace_run.c daemon/tools/simulate/trace_run.h \
   daemon/tools/simulate/trace_site.c daemon/tools/simulate/trace_site.h \
   daemon/tools/simulate/trace_summary.c daemon/tools/simulate/trace_summary.h \

@@ -1,6 +1,7 @@
 #include "simulate/study.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
@@ -40,6 +41,13 @@ void study_warn(struct study *study, char *text)
 uint32_t spec_task_count(const Wafer__JobSpec *spec)
 {
     return spec->array ? job_array_indices(spec->array, NULL) : 1;
+}
+
+int64_t running_cost_micro(const Wafer__JobState *state, int64_t now_us)
+{
+    double hours = (double)(now_us - state->granted_us) / (double)HOUR_US;
+
+    return llround(hours * (double)state->n_systems * (double)state->used->price_micro);
 }
 
 static int resolve_time(struct study *study, const char *file, const char *key,

@@ -31,5 +31,7 @@ void study_done(struct study *study);
 void study_warn(struct study *study, char *text);
 
 uint32_t spec_task_count(const Wafer__JobSpec *spec);
+/* The cost so far of a job's current attempt, at the price that the controller has set for it. */
+int64_t running_cost_micro(const Wafer__JobState *state, int64_t now_us);
 
 #endif

@@ -187,6 +187,17 @@ void trace_input_choose_pools(struct trace_input *input, const struct strings *n
     }
 }
 
+const Wafer__Qos *trace_input_qos(const struct trace_input *input, const Wafer__Scheduling *policy,
+                                  size_t i)
+{
+    uint32_t label = input->trace.jobs[i].qos;
+
+    for (size_t n = 0; label && policy && n < policy->n_qos; n++)
+        if (strcasecmp(policy->qos[n]->name, input->trace.labels[label - 1]) == 0)
+            return policy->qos[n];
+    return NULL;
+}
+
 /* The controller's sacct prints p0 to p3 for a priority that has no name. */
 uint32_t trace_input_priority(const struct trace_input *input, const Wafer__Scheduling *policy,
                               size_t i)
@@ -194,13 +205,9 @@ uint32_t trace_input_priority(const struct trace_input *input, const Wafer__Sche
     const struct trace_job *job = &input->trace.jobs[i];
     uint32_t priority = class_names_priority(&input->priorities, &input->trace, job);
 
-    if (priority || !job->qos)
+    if (priority || !job->qos || trace_input_qos(input, policy, i))
         return priority;
     const char *name = input->trace.labels[job->qos - 1];
-    for (size_t n = 0; policy && n < policy->n_qos; n++)
-        if (strcasecmp(policy->qos[n]->name, name) == 0 &&
-            priority_parse(policy->qos[n]->priority, &priority, NULL) == 0)
-            return priority;
     bool is_level = name[0] == 'p' && name[1] >= '0' && name[1] < '0' + PRIORITY_LEVELS && !name[2];
     return is_level ? priority_of_level((unsigned)(name[1] - '0')) : 0;
 }

@@ -49,8 +49,10 @@ int64_t trace_input_span_s(const struct trace_input *input);
 uid_t trace_input_uid(const struct trace_input *input, size_t i);
 struct recorded_users trace_input_users(const struct trace_input *input);
 
-/* The priority that --priorities or the `qos` of the policy gives to job `i`, or 0. `policy` may be
- * NULL. */
+/* The policy's entry for the QOS of job `i`, or NULL. `policy` may be NULL. */
+const Wafer__Qos *trace_input_qos(const struct trace_input *input, const Wafer__Scheduling *policy,
+                                  size_t i);
+/* The priority that job `i` sets for itself, by --priorities or a QOS such as p1; or 0. */
 uint32_t trace_input_priority(const struct trace_input *input, const Wafer__Scheduling *policy,
                               size_t i);
 

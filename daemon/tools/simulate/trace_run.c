@@ -20,6 +20,7 @@
 /* An estimate is raised this long before it expires, which is after the end of an undisturbed run.
  */
 #define RAISE_AHEAD_US 1000
+#define MIB            (INT64_C(1) << 20)
 
 struct recorded_job {
     struct timer raise;                    /* set while it runs with an estimate */
@@ -201,8 +202,8 @@ static char *project_of(const struct trace *trace, const struct trace_job *job)
                                    : text_format("recorded-project-%" PRIu32, job->project);
 }
 
-/* `priority` is 0 for the policy's default. */
-static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t priority)
+/* If `priority` is 0, the controller takes it from the QOS or the defaults. `qos` may be NULL. */
+static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t priority, char *qos)
 {
     const struct trace_job *job = &run->input->trace.jobs[i];
     owned(free) char *project = project_of(&run->input->trace, job);
@@ -210,6 +211,7 @@ static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t 
     Wafer__Workload workload = *spec.workload;
     Wafer__SystemsSpec systems = *spec.systems;
     Wafer__Count steps = *workload.steps;
+    Wafer__Size memory = WAFER__SIZE__INIT;
     Wafer__Limit limit = WAFER__LIMIT__INIT;
     Wafer__ZonedTime begin = WAFER__ZONED_TIME__INIT;
     Wafer__Priority named = WAFER__PRIORITY__INIT;
@@ -221,12 +223,17 @@ static Wafer__Response *ask_to_submit(struct trace_run *run, size_t i, uint32_t 
     limit.us = job->request_s * SECOND_US;
     begin.us = eligible_us(run, i);
     named.value = priority;
+    memory.bytes = (int64_t)(job->host_memory_bytes + MIB - 1) / MIB * MIB;
     workload.steps = &steps;
+    workload.has_cpus = job->cpus > 0;
+    workload.cpus = job->cpus;
+    workload.host_memory = memory.bytes ? &memory : NULL;
     spec.workload = &workload;
     spec.systems = &systems;
     spec.limit = job->lacks_limit ? NULL : &limit;
     spec.begin = job->delay_s ? &begin : NULL;
     spec.priority = priority ? &named : NULL;
+    spec.qos = qos;
     spec.project = project;
     spec.queue = (char *)run->alternative->pools[pool_of(run, i)].name;
     body.spec = &spec;
@@ -245,37 +252,62 @@ static void refuse(struct trace_run *run, struct recorded_job *job, const char *
 /* The stored job has the priority and the limit that the policy has given it. */
 static void take_defaults(struct trace_run *run, struct recorded_job *job)
 {
-    const ProtobufCBinaryData packed = core_live_facts(run->core, job->id).spec;
-    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, packed.len, packed.data);
+    const struct facts facts = core_live_facts(run->core, job->id);
+    const Wafer__JobClass *class = facts.state->job_class;
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts.spec.len, facts.spec.data);
+    uint32_t own = spec->priority ? spec->priority->value : PRIORITY_DEFAULT;
 
-    job->level = (uint8_t)priority_level(spec->priority ? spec->priority->value : PRIORITY_DEFAULT);
+    job->level = (uint8_t)priority_level(class ? class->priority : own);
     if (!spec->limit)
         set_estimate(run, job, run->input->trace.jobs[index_of(run, job)].run_s * SECOND_US);
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 
+/* `qos` may be NULL. */
+static uint32_t priority_of(const Wafer__Qos *qos)
+{
+    uint32_t priority;
+
+    return qos && priority_parse(qos->priority, &priority, NULL) == 0 ? priority : PRIORITY_DEFAULT;
+}
+
+/* A user cannot submit at p0. `qos` may be NULL, or have another priority. */
+static void make_urgent(struct trace_run *run, const struct recorded_job *job,
+                        const Wafer__Qos *qos)
+{
+    owned(free) char *assignment = priority_of(qos) <= PRIORITY_OPERATOR
+                                       ? text_format("qos=%s", qos->name)
+                                       : text_copy("priority=p0");
+
+    update(run, job, assignment);
+}
+
 static void submit(struct trace_run *run, size_t i)
 {
     const struct trace_job *recorded = &run->input->trace.jobs[i];
-    uint32_t priority = trace_input_priority(run->input, run->alternative->settings->scheduling, i);
-    bool needs_operator = priority && priority <= PRIORITY_OPERATOR;
+    const Wafer__Scheduling *policy = run->alternative->settings->scheduling;
+    const Wafer__Qos *qos = trace_input_qos(run->input, policy, i);
+    uint32_t own = trace_input_priority(run->input, policy, i);
+    uint32_t requested = own ?: priority_of(qos);
+    bool needs_operator = requested <= PRIORITY_OPERATOR;
     struct recorded_job *job = &run->jobs[i];
     uint64_t id = core_next_job(run->core);
 
     job->loss = LOSS_KINDS;
-    job->level = (uint8_t)priority_level(priority ?: PRIORITY_DEFAULT);
+    job->level = (uint8_t)priority_level(requested); /* if it is refused */
     if (recorded->width > run->alternative->pools[pool_of(run, i)].count) {
         refuse(run, job, "it needs more systems than the pool has");
         return;
     }
     run->index_of_id[id - run->first_id] = (uint32_t)i;
-    Wafer__Response *response = ask_to_submit(run, i, needs_operator ? 0 : priority);
+    Wafer__Response *response = needs_operator ? ask_to_submit(run, i, 0, NULL)
+                                               : ask_to_submit(run, i, own, qos ? qos->name : NULL);
     if (response->body_case == WAFER__RESPONSE__BODY_ERROR) {
         refuse(run, job, response->error->message);
     } else {
         job->id = id;
         if (needs_operator)
-            update(run, job, "priority=p0");
+            make_urgent(run, job, qos);
         take_defaults(run, job);
     }
     wafer__response__free_unpacked(response, NULL);
@@ -317,16 +349,11 @@ static void close_job(struct trace_run *run, struct recorded_job *job)
 {
     const Wafer__JobState *state = core_live_facts(run->core, job->id).state;
     int64_t now_us = virtual_site_now_us(run->site);
-    const struct core_pool *pool =
-        run->alternative->details[pool_of(run, index_of(run, job))].terms;
     Wafer__Job *view =
         run->result->examples[LOSS_UNFINISHED] ? NULL : core_view(run->core, job->id);
 
-    if (state->n_systems) {
-        double hours = (double)(now_us - state->granted_us) / (double)HOUR_US;
-        add_attempt(run, job, state->granted_us, now_us,
-                    llround(hours * (double)state->n_systems * (double)pool->price_micro));
-    }
+    if (state->n_systems)
+        add_attempt(run, job, state->granted_us, now_us, running_cost_micro(state, now_us));
     set_loss(run, job, LOSS_UNFINISHED, job_state_name(state->state),
              view && view->reason ? view->reason->detail : NULL);
     wafer__job__free_unpacked(view, NULL);

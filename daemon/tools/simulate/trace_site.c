@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "model/job/job.h"
 #include "plan/machine.h"
+#include "simulate/trace_resources.h"
 
 #define NO_SPEED "a trace has no model of its jobs' speed"
 
@@ -122,7 +123,7 @@ int trace_site_complete(const struct study *study, struct alternative *alternati
                                  "--pool: %s and %s cannot be compared, because %s", other,
                                  pool->platform->name, NO_SPEED);
     }
-    return read_template(study, alternative, errors);
+    return trace_resources_check(alternative, errors) ?: read_template(study, alternative, errors);
 }
 
 /* ---- warnings ---- */
@@ -131,7 +132,8 @@ static bool has_project_rules(const Wafer__Scheduling *file)
 {
     for (size_t i = 0; file && i < file->n_quotas; i++) {
         const Wafer__QuotaRule *rule = file->quotas[i];
-        if (rule->project || (rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
+        if (rule->project || (rule->only && rule->only->n_projects) ||
+            (rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
             return true;
     }
     for (size_t i = 0; file && i < file->n_shares; i++)
@@ -195,9 +197,14 @@ static bool lacks_project(const struct study *study, const char *name)
 /* The first project of a rule that has no recorded job, or NULL. */
 static const char *find_absent_project(const struct study *study, const Wafer__Scheduling *file)
 {
-    for (size_t i = 0; file && i < file->n_quotas; i++)
-        if (lacks_project(study, file->quotas[i]->project))
-            return file->quotas[i]->project;
+    for (size_t i = 0; file && i < file->n_quotas; i++) {
+        const Wafer__QuotaRule *rule = file->quotas[i];
+        if (lacks_project(study, rule->project))
+            return rule->project;
+        for (size_t n = 0; rule->only && n < rule->only->n_projects; n++)
+            if (lacks_project(study, rule->only->projects[n]))
+                return rule->only->projects[n];
+    }
     for (size_t i = 0; file && i < file->n_shares; i++)
         if (lacks_project(study, file->shares[i]->project))
             return file->shares[i]->project;
@@ -231,6 +238,7 @@ static void warn_of_qos(struct study *study, const struct alternative *alternati
     for (size_t i = 0; i < trace->count; i++) {
         const char *name = trace->jobs[i].qos ? trace->labels[trace->jobs[i].qos - 1] : "normal";
         if (strcasecmp(name, "normal") == 0 ||
+            trace_input_qos(study->trace, alternative->settings->scheduling, i) ||
             trace_input_priority(study->trace, alternative->settings->scheduling, i))
             continue;
         owned(free) char *shown = utf8_escape(name, utf8_cut(name, LIMIT_NAME_BYTES));
@@ -275,4 +283,5 @@ void trace_site_warn(struct study *study, const struct alternative *alternative,
     warn_of_parties(study, alternative->settings, has_user_quotas);
     warn_of_unmatched_rules(study, alternative);
     warn_of_qos(study, alternative);
+    trace_resources_warn(study, alternative);
 }

@@ -419,18 +419,14 @@ static void note_open_job(struct observer *observer, const Wafer__JobState *stat
 static void add_running_job(struct observer *observer, struct observed_job *job,
                             const Wafer__JobState *state, const Wafer__Job *view, int64_t now_us)
 {
-    size_t pool = alternative_find_pool(observer->alternative, view->queue);
-    double hours = (double)(now_us - state->granted_us) / (double)HOUR_US;
     Wafer__AttemptState attempt = WAFER__ATTEMPT_STATE__INIT;
 
-    assert(pool < observer->alternative->pool_count);
     attempt.pool = view->queue;
     attempt.attempt = state->attempt;
     attempt.n_systems = state->n_systems;
     attempt.granted_us = state->granted_us;
     attempt.ended_us = now_us;
-    attempt.cost_micro = llround(hours * (double)state->n_systems *
-                                 (double)observer->alternative->details[pool].terms->price_micro);
+    attempt.cost_micro = running_cost_micro(state, now_us);
     add_attempt(observer, job, &attempt);
     add_end(observer, job, now_us);
 }
