@@ -146,11 +146,21 @@ static bool promises_last(const struct scheduler *scheduler)
     return order != SCHEDULE_ORDER_POLICY && order != SCHEDULE_ORDER_WFP;
 }
 
-/* Any score, but another each time. */
-static int64_t random_score(void *userdata, const struct schedule_entry *entry)
+/* Each job is an account of its own, and its score is its share. */
+static void set_scores(struct scheduler *scheduler,
+                       struct score_job (*describe)(void *, const struct schedule_entry *),
+                       void *userdata)
 {
-    (void)entry;
-    return (int64_t)random_below(userdata, 1000);
+    const struct score_basis basis = { .rules = { .weights = { [SCORE_SHARE] = 1 } } };
+
+    scheduler_score(scheduler, &(struct scheduler_scoring){ basis, describe, userdata });
+}
+
+/* Any score, but another each time. */
+static struct score_job random_score(void *userdata, const struct schedule_entry *entry)
+{
+    return (struct score_job){ .account = entry->number,
+                               .share = (int64_t)random_below(userdata, 1000) };
 }
 
 static void pass(struct site *site)
@@ -158,7 +168,7 @@ static void pass(struct site *site)
     struct scheduler *scheduler = site->clock.scheduler;
 
     if (scheduler_rules(scheduler)->order == SCHEDULE_ORDER_POLICY)
-        scheduler_score(scheduler, random_score, &site->random);
+        set_scores(scheduler, random_score, &site->random);
     scheduler_pass(scheduler, site->clock.now_us, on_grant, site);
     ck_assert(scheduler_is_settled(scheduler, site->clock.now_us));
     if (promises_last(scheduler))
@@ -664,9 +674,10 @@ END_TEST
 
 /* ---- small cases, by hand ---- */
 
-static int64_t given_score(void *userdata, const struct schedule_entry *entry)
+static struct score_job given_score(void *userdata, const struct schedule_entry *entry)
 {
-    return ((const int64_t *)userdata)[entry->number];
+    return (struct score_job){ .account = entry->number,
+                               .share = ((const int64_t *)userdata)[entry->number] };
 }
 
 START_TEST(the_greatest_score_is_first_and_equals_keep_their_order)
@@ -681,7 +692,7 @@ START_TEST(the_greatest_score_is_first_and_equals_keep_their_order)
         entries[i] = (struct schedule_entry){ .number = i + 1, .systems = 1, .bucket = i < 5 };
         scheduler_wait(scheduler, &entries[i]);
     }
-    scheduler_score(scheduler, given_score, scores);
+    set_scores(scheduler, given_score, scores);
     entry = scheduler_first(scheduler);
     for (size_t i = 0; i < ELEMENTS(want); i++, entry = scheduler_after(scheduler, entry))
         ck_assert_uint_eq(entry->number, want[i]);

@@ -116,19 +116,21 @@ START_TEST(factors_are_between_nothing_and_one)
 {
     const struct score_rules rules = score_rules_default();
     static const struct {
-        struct score_job job;
+        struct score_job job; /* at the time 0 */
+        uint32_t pool_systems;
         int64_t factors[SCORE_TERMS];
     } cases[] = {
-        { { SCORE_ONE, 0, INT64_MAX, 1, 4 }, { SCORE_ONE, 0, SCORE_ONE / 4, 0 } },
-        { { 0, INT64_MAX, 0, 9, 4 }, { 0, SCORE_ONE, SCORE_ONE, SCORE_ONE } },
-        { { 0, -5, INT64_MIN, 1, 0 }, { 0, 0, 0, SCORE_ONE } },
-        { { 0, 84 * HOUR_US, 12 * HOUR_US, 0, 4 }, { 0, SCORE_ONE / 2, 0, SCORE_ONE / 2 } },
-        { { 0, 0, 24 * HOUR_US, 0, 4 }, { 0, 0, 0, 0 } },
+        { { 0, SCORE_ONE, 0, INT64_MAX, 1 }, 4, { SCORE_ONE, 0, SCORE_ONE / 4, 0 } },
+        { { 0, 0, INT64_MIN, 0, 9 }, 4, { 0, SCORE_ONE, SCORE_ONE, SCORE_ONE } },
+        { { 0, 0, 5, INT64_MIN, 1 }, 0, { 0, 0, 0, SCORE_ONE } },
+        { { 0, 0, -84 * HOUR_US, 12 * HOUR_US, 0 }, 4, { 0, SCORE_ONE / 2, 0, SCORE_ONE / 2 } },
+        { { 0, 0, 0, 24 * HOUR_US, 0 }, 4, { 0, 0, 0, 0 } },
     };
 
     for (size_t i = 0; i < ELEMENTS(cases); i++) {
         int64_t factors[SCORE_TERMS], sum = 0;
-        int64_t score = score_of(&rules, &cases[i].job, factors);
+        const struct score_basis basis = { rules, 0, cases[i].pool_systems };
+        int64_t score = score_of(&basis, &cases[i].job, factors);
         for (size_t term = 0; term < SCORE_TERMS; term++) {
             ck_assert_int_eq(factors[term], cases[i].factors[term]);
             sum += factors[term] * rules.weights[term];

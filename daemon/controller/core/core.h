@@ -219,7 +219,7 @@ enum trace_event {
     TRACE_BEGAN,     /* it runs: its limit counts from now on, no longer from its start */
     TRACE_RELEASED,  /* its systems are free again, but nobody has looked yet */
     TRACE_ENDED,     /* it ended, whether or not its systems were released before */
-    TRACE_SCORED,    /* those who wait have other scores: `score` tells */
+    TRACE_SCORED,    /* those who wait have other scores: `scoring` tells */
     TRACE_PASS,      /* nothing but time */
 };
 
@@ -328,8 +328,7 @@ struct input {
             int64_t systems;
             const struct trace_group *group; /* TRACE_GROUP */
             size_t in_group;                 /* TRACE_SYSTEMS: from 0, as they were added */
-            scheduler_score_fn score;        /* TRACE_SCORED */
-            void *userdata;                  /* of it */
+            const struct scheduler_scoring *scoring; /* TRACE_SCORED */
             bool pass;                       /* and see who starts */
         } trace;
         uint64_t link;         /* INPUT_LINK_CLOSED */

@@ -180,7 +180,7 @@ void trace_event(struct core *core, const struct input *input)
         end(core, input->trace.entry);
         scheduler_ended(scheduler);
         break;
-    case TRACE_SCORED: scheduler_score(scheduler, input->trace.score, input->trace.userdata); break;
+    case TRACE_SCORED: scheduler_score(scheduler, input->trace.scoring); break;
     case TRACE_PASS: break;
     }
     core->replays = true;

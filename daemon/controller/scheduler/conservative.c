@@ -1,6 +1,7 @@
 /* Conservative backfill: a reservation for each of the first that wait. */
 #include <stdlib.h>
 
+#include "base/cleanup.h"
 #include "base/later.h"
 #include "scheduler/inside.h"
 
@@ -311,26 +312,21 @@ static void start_due(const struct pass *pass)
 static void backfill_behind(const struct pass *pass)
 {
     struct scheduler *scheduler = pass->scheduler;
-    struct waiting_place place = { 0, 0 };
-    size_t skip = reservations_depth(scheduler);
+    const struct schedule_entry *first =
+        waiting_at(&scheduler->waiting, reservations_depth(scheduler));
 
-    if (scheduler->waiting.count <= skip)
+    if (!first)
         return;
-    while (skip >= scheduler->waiting.chunks[place.chunk]->count)
-        skip -= scheduler->waiting.chunks[place.chunk++]->count;
-    place.slot = (uint32_t)skip;
     const struct waiting_filter filter = room_now(pass);
-    for (struct schedule_entry *entry, *next;
-         filter.systems && (entry = waiting_find(&scheduler->waiting, &place, &filter));) {
+    owned(waiting_search_done) struct waiting_search search =
+        waiting_search_from(&scheduler->waiting, first);
+    for (struct schedule_entry *entry;
+         filter.systems && (entry = waiting_search_next(&search, &filter));) {
         size_t domain;
-        next = waiting_next(&scheduler->waiting, entry);
         int64_t us = earliest(scheduler->domains, scheduler->domain_count, entry, pass->now_us,
                               pass->now_us + 1, &domain);
         if (us < INT64_MAX && scheduler->domains[domain].idle >= entry->systems)
             pass_start(pass, entry, domain);
-        if (!next)
-            return;
-        place = waiting_place_of(next);
     }
 }
 

@@ -1,4 +1,5 @@
 /* EASY backfill: one reservation, that of the first job that waits. */
+#include "base/cleanup.h"
 #include "base/later.h"
 #include "base/sort.h"
 #include "scheduler/inside.h"
@@ -91,15 +92,14 @@ static int by_limit(const void *a, const void *b)
     return (one->limit_us > other->limit_us) - (one->limit_us < other->limit_us);
 }
 
-static void backfill_shortest(const struct pass *pass, struct reservation *held)
+static void backfill_shortest(const struct pass *pass, struct waiting_search *search,
+                              struct reservation *held)
 {
     struct scheduler *scheduler = pass->scheduler;
     struct waiting_filter filter = filter_of(pass, held);
-    struct waiting_place place = { 0, 1 }; /* behind the head */
 
     scheduler->candidate_count = 0;
-    for (struct schedule_entry *entry; (entry = waiting_find(&scheduler->waiting, &place, &filter));
-         place.slot++)
+    for (struct schedule_entry *entry; (entry = waiting_search_next(search, &filter));)
         pass_add_candidate(pass, entry);
     /* Equals stay in the order in which they wait. */
     sort_stable(scheduler->candidates, scheduler->candidate_count, sizeof(*scheduler->candidates),
@@ -108,32 +108,29 @@ static void backfill_shortest(const struct pass *pass, struct reservation *held)
         pass_head(pass, scheduler->candidates[i], held);
 }
 
-static void backfill_in_order(const struct pass *pass, struct reservation *held)
+static void backfill_in_order(const struct pass *pass, struct waiting_search *search,
+                              struct reservation *held)
 {
-    struct scheduler *scheduler = pass->scheduler;
     struct waiting_filter filter = filter_of(pass, held);
-    struct waiting_place place = { 0, 1 };
 
-    for (struct schedule_entry *entry, *next;
-         filter.systems && (entry = waiting_find(&scheduler->waiting, &place, &filter));) {
-        next = waiting_next(&scheduler->waiting, entry);
+    for (struct schedule_entry *entry;
+         filter.systems && (entry = waiting_search_next(search, &filter));)
         if (pass_head(pass, entry, held))
             filter = filter_of(pass, held);
-        if (!next)
-            return;
-        place = waiting_place_of(next); /* chunks may have been joined */
-    }
 }
 
 void pass_easy(const struct pass *pass)
 {
+    const struct waiting *waiting = &pass->scheduler->waiting;
     const struct schedule_entry *head = pass_start_in_order(pass);
 
-    if (!head || pass->scheduler->waiting.count < 2)
+    if (!head || waiting->count < 2)
         return;
     struct reservation held = reserve(pass->scheduler, head->systems);
+    owned(waiting_search_done) struct waiting_search search =
+        waiting_search_from(waiting, waiting_next(waiting, head));
     if (pass->scheduler->rules.backfill == SCHEDULE_BACKFILL_EASY_SJBF)
-        backfill_shortest(pass, &held);
+        backfill_shortest(pass, &search, &held);
     else
-        backfill_in_order(pass, &held);
+        backfill_in_order(pass, &search, &held);
 }

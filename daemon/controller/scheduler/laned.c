@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/sort.h"
@@ -616,7 +617,8 @@ static void backfill(struct planning *planning, const struct schedule_entry *fir
 {
     struct scheduler *scheduler = planning->pass->scheduler;
     struct waiting_filter filter = filter_of(planning);
-    struct waiting_place at = waiting_place_of(first);
+    owned(waiting_search_done) struct waiting_search search =
+        waiting_search_from(&scheduler->waiting, first);
     size_t most =
         scheduler->needing_host || planning->plan.lanes.has_fabric ? HOST_CANDIDATES : SIZE_MAX;
     struct misfits misfits;
@@ -626,8 +628,7 @@ static void backfill(struct planning *planning, const struct schedule_entry *fir
     if (scheduler->needing_host)
         holes_find(&planning->plan.lanes, &holes);
     for (struct schedule_entry *entry; filter.systems && scheduler->candidate_count < most &&
-                                       (entry = waiting_find(&scheduler->waiting, &at, &filter));
-         at.slot++)
+                                       (entry = waiting_search_next(&search, &filter));)
         if (entry->planned_us == INT64_MAX) /* else windows kept it when it was given its place */
             pass_add_candidate(planning->pass, entry);
     if (scheduler->rules.backfill == SCHEDULE_BACKFILL_EASY_SJBF)

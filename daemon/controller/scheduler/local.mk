@@ -1,6 +1,7 @@
 # daemon/controller/scheduler — which job of a pool starts next, and when the others will; pure: links base
 noinst_LIBRARIES += libscheduler.a
 libscheduler_a_SOURCES = \
+  daemon/controller/scheduler/backlog.c daemon/controller/scheduler/backlog.h \
   daemon/controller/scheduler/conservative.c \
   daemon/controller/scheduler/easy.c \
   daemon/controller/scheduler/inside.h \

@@ -48,13 +48,6 @@ static int by_score_then_number(const struct schedule_entry *a, const struct sch
     return order ? order : by_number(a, b);
 }
 
-/* For waiting_sort(). */
-static int by_policy(const void *a, const void *b)
-{
-    return by_score_then_number(((const struct waiting_slot *)a)->entry,
-                                ((const struct waiting_slot *)b)->entry);
-}
-
 static const waiting_order_fn orders[] = {
     [SCHEDULE_ORDER_FCFS] = by_number,
     [SCHEDULE_ORDER_SJF] = by_limit,
@@ -74,14 +67,10 @@ static void score_all(struct scheduler *scheduler, int64_t now_us)
         scheduler_plans(scheduler) && scheduler->waiting.count > reservations_depth(scheduler);
 }
 
-void scheduler_score(struct scheduler *scheduler, scheduler_score_fn score, void *userdata)
+void scheduler_score(struct scheduler *scheduler, const struct scheduler_scoring *scoring)
 {
-    struct waiting_place place = { 0, 0 };
-
     scheduler->rescan_us = 0;
-    for (struct schedule_entry *entry; (entry = waiting_walk(&scheduler->waiting, &place));)
-        entry->score = score(userdata, entry);
-    waiting_sort(&scheduler->waiting, by_policy);
+    waiting_score(&scheduler->waiting, scoring);
     scheduler->roomier = true;     /* who has come before others has the first choice */
     scheduler->plan_wanted = true; /* who comes first by now may have no reservation */
 }
@@ -133,19 +122,13 @@ const struct schedule_rules *scheduler_rules(const struct scheduler *scheduler)
 
 void scheduler_set_rules(struct scheduler *scheduler, const struct schedule_rules *rules)
 {
-    struct waiting before = scheduler->waiting;
-
     scheduler->rescan_us = 0;
     if (rules->backfill == scheduler->rules.backfill && rules->order == scheduler->rules.order &&
         rules->depth == scheduler->rules.depth)
         return;
     scheduler->rules = *rules;
     reservations_reset(scheduler);
-    waiting_init(&scheduler->waiting, orders[rules->order]);
-    for (size_t i = 0; i < before.chunk_count; i++)
-        for (uint32_t slot = 0; slot < before.chunks[i]->count; slot++)
-            waiting_insert(&scheduler->waiting, before.chunks[i]->slots[slot].entry);
-    waiting_done(&before);
+    waiting_set_order(&scheduler->waiting, orders[rules->order]);
 }
 
 void scheduler_forget_plans(struct scheduler *scheduler)

@@ -27,7 +27,8 @@
  *   sjf           the shortest limit first
  *   wfp           the greatest (wait / limit)^3 x systems first, sorted anew in each pass (Tang
  *                 et al., "Fault-aware, utility-based job scheduling on Blue Gene/P", 2009)
- *   policy        the highest score first, as the caller gives it
+ *   policy        the highest score first (score.h), as of the last scheduler_score(). A job that
+ *                 has come since then has the score of its entry
  *
  * Where systems are not alike, as some are kept back at times, or share what others cannot use, the
  * pool is planned in lanes (lanes.h) that the caller fills. Reservations are the same; but of those
@@ -55,6 +56,7 @@
 
 #include "base/duration.h"
 #include "scheduler/lanes.h"
+#include "scheduler/score.h"
 
 struct waiting_chunk;
 
@@ -104,7 +106,7 @@ struct schedule_entry {
     uint16_t bucket;     /* of the lowest first */
     bool is_running : 1; /* the scheduler's, as all from `domain` on */
     uint16_t preferred : 15; /* 1 + the domain to use if it can start there at once; 0: none */
-    int64_t score;           /* policy; with wfp it is the scheduler's, of this pass */
+    int64_t score;           /* policy; the scheduler's from the next scoring on */
     const struct lane_choice *choice; /* it runs on these systems only; NULL: on any */
     uint32_t node_systems : 12;       /* of each node of a batch script; 0: it has no nodes */
     uint32_t domain : 20;             /* where it runs, or where its reservation is */
@@ -185,9 +187,16 @@ void scheduler_run(struct scheduler *scheduler, struct schedule_entry *entry, si
                    int64_t end_us);
 /* It runs no more; it has nothing left to give back. */
 void scheduler_done(struct scheduler *scheduler, struct schedule_entry *entry);
-/* Policy: those who wait have other scores from now on. */
-typedef int64_t (*scheduler_score_fn)(void *userdata, const struct schedule_entry *entry);
-void scheduler_score(struct scheduler *scheduler, scheduler_score_fn score, void *userdata);
+
+struct scheduler_scoring {
+    struct score_basis basis;
+    /* Only the share may change while the job waits. */
+    struct score_job (*describe)(void *userdata, const struct schedule_entry *entry);
+    void *userdata;
+};
+/* Policy: the pending jobs have new scores from now on. `describe` is called for each account, and
+ * for each job that has come since the last call. */
+void scheduler_score(struct scheduler *scheduler, const struct scheduler_scoring *scoring);
 
 /* Something ended, or will sooner than was known: whoever has a reservation may take an earlier one
  * in the next pass. */

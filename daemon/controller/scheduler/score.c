@@ -121,6 +121,7 @@ struct project {
     __int128 used;
     uint64_t user_shares;
     uint32_t shares;
+    int64_t ratio;
 };
 
 void score_shares(struct score_account *accounts, size_t count)
@@ -142,9 +143,12 @@ void score_shares(struct score_account *accounts, size_t count)
     }
     for (size_t i = 0; i < project_count; i++)
         all_shares += projects[i].shares;
+    for (size_t i = 0; i < project_count; i++)
+        if (projects[i].shares) /* else no account has this number */
+            projects[i].ratio = ratio(projects[i].used, all_used, projects[i].shares, all_shares);
     for (size_t i = 0; i < count; i++) {
         const struct project *project = &projects[accounts[i].project];
-        accounts[i].of_project = ratio(project->used, all_used, project->shares, all_shares);
+        accounts[i].of_project = project->ratio;
         accounts[i].of_user = ratio(accounts[i].usage_us, project->used, accounts[i].user_shares,
                                     project->user_shares);
         accounts[i].factor = score_exp2((accounts[i].of_project + accounts[i].of_user) / 2);
@@ -153,25 +157,31 @@ void score_shares(struct score_account *accounts, size_t count)
 }
 
 /* part / whole, at most 1. */
-static int64_t factor(__int128 part, __int128 whole)
+static int64_t factor(__int128 part, int64_t whole)
 {
     if (part <= 0)
         return 0;
-    return part < whole ? (int64_t)(part * SCORE_ONE / whole) : SCORE_ONE;
+    if (part >= whole)
+        return SCORE_ONE;
+    if (part <= INT64_MAX / SCORE_ONE) /* a 128-bit division is slow */
+        return (int64_t)part * SCORE_ONE / whole;
+    return (int64_t)(part * SCORE_ONE / whole);
 }
 
-int64_t score_of(const struct score_rules *rules, const struct score_job *job,
+int64_t score_of(const struct score_basis *basis, const struct score_job *job,
                  int64_t ret_factors[static SCORE_TERMS])
 {
+    const struct score_rules *rules = &basis->rules;
+    __int128 now_us = basis->now_us;
     int64_t sum = 0;
 
     ret_factors[SCORE_SHARE] = job->share;
-    ret_factors[SCORE_AGE] = factor(job->waited_us, rules->age_full_us);
-    ret_factors[SCORE_SIZE] = job->pool_systems ? factor(job->systems, job->pool_systems) : 0;
-    ret_factors[SCORE_DEADLINE] = job->slack_us == INT64_MAX
-                                      ? 0
-                                      : factor((__int128)rules->deadline_within_us - job->slack_us,
-                                               rules->deadline_within_us);
+    ret_factors[SCORE_AGE] = factor(now_us - job->eligible_us, rules->age_full_us);
+    ret_factors[SCORE_SIZE] = basis->pool_systems ? factor(job->systems, basis->pool_systems) : 0;
+    ret_factors[SCORE_DEADLINE] =
+        job->latest_us == INT64_MAX ? 0
+                                    : factor(now_us + rules->deadline_within_us - job->latest_us,
+                                             rules->deadline_within_us);
     for (size_t i = 0; i < SCORE_TERMS; i++)
         sum += ret_factors[i] * rules->weights[i];
     return sum;

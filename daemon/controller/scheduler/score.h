@@ -82,14 +82,22 @@ struct score_account {
 /* The share factor of each. */
 void score_shares(struct score_account *accounts, size_t count);
 
-struct score_job {
-    int64_t share; /* the factor of its account */
-    int64_t waited_us;
-    int64_t slack_us; /* until it can no longer be over by its deadline; INT64_MAX: it has none */
-    uint32_t systems, pool_systems;
+/* What the scores of all jobs of a pool have in common. */
+struct score_basis {
+    struct score_rules rules;
+    int64_t now_us;
+    uint32_t pool_systems;
 };
-/* The factors, and their sum by weight. */
-int64_t score_of(const struct score_rules *rules, const struct score_job *job,
+
+struct score_job {
+    uint64_t account; /* jobs with the same number have the same share */
+    int64_t share;    /* the factor of its account */
+    int64_t eligible_us;
+    int64_t latest_us; /* when it can no longer be over by its deadline; INT64_MAX: it has none */
+    uint32_t systems;
+};
+/* The factors, and their sum by weight. That never falls for more systems or for earlier times. */
+int64_t score_of(const struct score_basis *basis, const struct score_job *job,
                  int64_t ret_factors[static SCORE_TERMS]);
 
 #endif

@@ -3,7 +3,12 @@
  * An ordered list in chunks. Each chunk knows the fewest systems and the shortest limit of its
  * jobs, so that a search for one that fits passes over 64 that do not at once.
  *
+ * After waiting_score(), the list holds only the front of the queue. The other entries are unsorted,
+ * and the backlog (backlog.h) supplies them in order when a function needs more of the list. That
+ * changes no place and no answer, so those functions take a const queue.
+ *
  * Invariants
+ *   - every unsorted entry comes after the last of the list
  *   - no chunk is empty; entries follow each other by the order of the list
  *   - a chunk's `least_systems` and `least_limit_us` are bounds: no job of it is below, and
  *     after an entry was removed perhaps none is as low
@@ -18,7 +23,10 @@
 
 #define WAITING_CHUNK 64
 
+struct backlog;
+struct backlog_cursor;
 struct schedule_entry;
+struct scheduler_scoring;
 
 struct waiting_slot { /* what a search looks at, without touching the entry */
     int64_t limit_us;
@@ -39,7 +47,10 @@ typedef int (*waiting_order_fn)(const struct schedule_entry *a, const struct sch
 struct waiting {
     waiting_order_fn order;
     struct waiting_chunk **chunks;
-    size_t chunk_count, capacity, count;
+    size_t chunk_count, capacity;
+    size_t count, unsorted_count; /* the first includes the second */
+    struct backlog *backlog;      /* of all entries; NULL before waiting_score() */
+    uint64_t changes;             /* counts insertions and removals */
 };
 
 /* A place in the list: of an entry, or behind the last. */
@@ -50,15 +61,22 @@ struct waiting_place {
 
 void waiting_init(struct waiting *waiting, waiting_order_fn order);
 void waiting_done(struct waiting *waiting); /* the entries stay as they are */
+/* The entries keep their last scores. */
+void waiting_set_order(struct waiting *waiting, waiting_order_fn order);
 
 void waiting_insert(struct waiting *waiting, struct schedule_entry *entry);
 void waiting_append(struct waiting *waiting, struct schedule_entry *entry);
 void waiting_remove(struct waiting *waiting, struct schedule_entry *entry);
 /* Bring all into the order that `compare` gives to slots; equals stay as they are. */
 void waiting_sort(struct waiting *waiting, int (*compare)(const void *a, const void *b));
+/* See scheduler_score(). The order of the list must be that of backlog.h. */
+void waiting_score(struct waiting *waiting, const struct scheduler_scoring *scoring);
 
+/* Of an entry that one of the following functions has returned, except a search. */
 struct waiting_place waiting_place_of(const struct schedule_entry *entry);
 struct schedule_entry *waiting_first(const struct waiting *waiting); /* NULL: nobody waits */
+/* The entry with `ahead` entries before it, or NULL. */
+struct schedule_entry *waiting_at(const struct waiting *waiting, size_t ahead);
 struct schedule_entry *waiting_next(const struct waiting *waiting,
                                     const struct schedule_entry *entry);
 /* The entry at `place`, which moves on; NULL: it was behind the last. Nobody may come or go
@@ -76,8 +94,31 @@ struct waiting_filter {
     int64_t limit_us;
 };
 
+static inline bool waiting_fits(const struct waiting_filter *filter, uint32_t systems,
+                                int64_t limit_us)
+{
+    return systems <= filter->systems && (limit_us <= filter->limit_us || systems <= filter->spare);
+}
+
 /* The first that fits, from `place` on, which moves to it; NULL: none does. */
 struct schedule_entry *waiting_find(const struct waiting *waiting, struct waiting_place *place,
                                     const struct waiting_filter *filter);
+
+/* A search for backfill. Unlike waiting_find(), it does not sort the entries that it passes over. */
+struct waiting_search {
+    const struct waiting *waiting;
+    const struct schedule_entry *next; /* in the list; NULL: the search is beyond it */
+    struct waiting_place place;        /* of `next`, as of `changes` */
+    uint64_t changes;
+    struct backlog_cursor *cursor; /* beyond the list; NULL: nothing is there */
+};
+
+/* From `first` on, which is as for waiting_place_of(). */
+struct waiting_search waiting_search_from(const struct waiting *waiting,
+                                          const struct schedule_entry *first);
+void waiting_search_donep(struct waiting_search *search);
+/* The next entry that fits, or NULL. The caller may remove it, and may then narrow the filter. */
+struct schedule_entry *waiting_search_next(struct waiting_search *search,
+                                           const struct waiting_filter *filter);
 
 #endif

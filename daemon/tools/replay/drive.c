@@ -182,19 +182,32 @@ static void use(struct drive *drive, size_t job, int64_t systems)
         classes_stop(drive->classes, job);
 }
 
-/* By the policy's arithmetic; a trace has no deadlines. */
-static int64_t score(void *userdata, const struct schedule_entry *entry)
+static struct score_basis basis_of(const struct drive *drive)
+{
+    return (struct score_basis){ drive->options->usage->score, drive->now_s * SECOND_US,
+                                 drive->options->systems };
+}
+
+/* A trace has no deadlines. */
+static struct score_job describe(void *userdata, const struct schedule_entry *entry)
 {
     const struct drive *drive = userdata;
-    const struct trace_job *job = &drive->trace->jobs[entry->number - 1];
-    const struct score_job scored = { .share = usage_factor(drive->usage, job->user),
-                                      .waited_us = drive->now_s * SECOND_US - entry->submitted_us,
-                                      .slack_us = INT64_MAX,
-                                      .systems = entry->systems,
-                                      .pool_systems = drive->options->systems };
+    uint32_t user = drive->trace->jobs[entry->number - 1].user;
+
+    return (struct score_job){ .account = user,
+                               .share = usage_factor(drive->usage, user),
+                               .eligible_us = entry->submitted_us,
+                               .latest_us = INT64_MAX,
+                               .systems = entry->systems };
+}
+
+static int64_t score(struct drive *drive, const struct schedule_entry *entry)
+{
+    const struct score_basis basis = basis_of(drive);
+    const struct score_job job = describe(drive, entry);
     int64_t factors[SCORE_TERMS];
 
-    return score_of(&drive->options->usage->score, &scored, factors);
+    return score_of(&basis, &job, factors);
 }
 
 static void take_places(struct drive *drive, const struct schedule_entry *entry, struct held *ret)
@@ -241,14 +254,15 @@ static void step(struct drive *drive, const struct input *input)
 /* Before a pass, if it is time. */
 static void score_all(struct drive *drive)
 {
+    if (!drive->usage || !usage_compute(drive->usage, drive->now_s))
+        return;
+    const struct scheduler_scoring scoring = { basis_of(drive), describe, drive };
     const struct input input = {
         .type = INPUT_TRACE,
         .time_us = drive->now_s * SECOND_US,
-        .trace = { .event = TRACE_SCORED, .score = score, .userdata = drive },
+        .trace = { .event = TRACE_SCORED, .scoring = &scoring },
     };
-
-    if (drive->usage && usage_compute(drive->usage, drive->now_s))
-        step(drive, &input);
+    step(drive, &input);
 }
 
 static void on_admitted(void *userdata, struct schedule_entry *entry, bool is_admitted)

@@ -171,27 +171,32 @@ static int64_t eligible_us(const struct job *job)
     return since_us > job->spec->terms.begin_us ? since_us : job->spec->terms.begin_us;
 }
 
+static struct score_basis basis_of(const struct core *core, const struct pool *pool)
+{
+    return (struct score_basis){ core->score, core->now_us, (uint32_t)pool->systems };
+}
+
+/* A record that changes any of this takes the job out of the queue first. */
+static struct score_job describe_entry(void *, const struct schedule_entry *entry)
+{
+    const struct job *job = CONTAINER_OF(entry, const struct job, entry);
+
+    return (struct score_job){
+        .account = (uintptr_t)job->account,
+        .share = job->account ? job->account->share : SCORE_ONE,
+        .eligible_us = eligible_us(job),
+        .latest_us = job_too_late_us(job),
+        .systems = job_systems_wanted(job),
+    };
+}
+
 int64_t schedule_score(const struct core *core, const struct job *job,
                        int64_t ret_factors[static SCORE_TERMS])
 {
-    const struct pool *pool = job_pool(core, job);
-    int64_t too_late_us = job_too_late_us(job);
-    const struct score_job scored = {
-        .share = job->account ? job->account->share : SCORE_ONE,
-        .waited_us = core->now_us - eligible_us(job),
-        .slack_us = too_late_us == INT64_MAX ? INT64_MAX : too_late_us - core->now_us,
-        .systems = job_systems_wanted(job),
-        .pool_systems = (uint32_t)pool->systems,
-    };
+    const struct score_basis basis = basis_of(core, job_pool(core, job));
+    const struct score_job scored = describe_entry(NULL, &job->entry);
 
-    return score_of(&core->score, &scored, ret_factors);
-}
-
-static int64_t score_entry(void *userdata, const struct schedule_entry *entry)
-{
-    int64_t factors[SCORE_TERMS];
-
-    return schedule_score(userdata, CONTAINER_OF(entry, const struct job, entry), factors);
+    return score_of(&basis, &scored, ret_factors);
 }
 
 /* All anew, when they are old enough. */
@@ -205,7 +210,8 @@ static void rescore(struct core *core)
         if (scheduler_rules(pool->scheduler)->order != SCHEDULE_ORDER_POLICY)
             continue;
         accounts_compute_shares(core, pool->name);
-        scheduler_score(pool->scheduler, score_entry, core);
+        scheduler_score(pool->scheduler,
+                        &(struct scheduler_scoring){ basis_of(core, pool), describe_entry, NULL });
     }
 }
 
@@ -247,6 +253,8 @@ static void admit(struct job *job)
 /* Also of who does not wait with the scheduler: what would its place be? */
 static void set_terms(struct core *core, const struct pool *pool, struct job *job)
 {
+    int64_t factors[SCORE_TERMS];
+
     job->entry.number = job->state.id;
     job->entry.bucket = (uint16_t)priority_of(job);
     job->entry.submitted_us = eligible_us(job);
@@ -255,7 +263,7 @@ static void set_terms(struct core *core, const struct pool *pool, struct job *jo
     job->entry.makes_way = job_used(&job->state)->is_replica;
     job->entry.replaces = job_used(&job->state)->is_replacement && !job->state.epoch;
     if (scheduler_rules(pool->scheduler)->order == SCHEDULE_ORDER_POLICY)
-        job->entry.score = score_entry(core, &job->entry);
+        job->entry.score = schedule_score(core, job, factors);
 }
 
 /* How the entry's systems may lie on the hosts of a fabric. */
