@@ -108,8 +108,9 @@ static void begin(const struct core *core, struct forecast *forecast)
     forecast->gpus = memory_new(core->pool_count * sizeof(struct gpu_forecast *));
     for (size_t i = 0; i < core->pool_count; i++)
         queued += core->pools[i].queued;
-    forecast->starts = memory_new((queued + 1) * sizeof(*forecast->starts));
-    forecast->now = memory_new((queued + 1) * sizeof(*forecast->now));
+    /* Not zeroed: most questions need only the first few. */
+    forecast->starts = memory_resize(NULL, queued + 1, sizeof(*forecast->starts));
+    forecast->now = memory_resize(NULL, queued + 1, sizeof(*forecast->now));
 }
 
 static struct start *add_start(struct forecast *forecast, const struct job *job)
