@@ -211,6 +211,12 @@ struct account_day {
     struct hash hash;
 };
 
+/* The usage of the days before `today`, decayed to the start of that day. A cache of shares.c. */
+struct past_usage {
+    int64_t today, half_life_us; /* the latter is 0 if the cache is outdated */
+    int64_t usage_us;
+};
+
 /* Of a project and a user in a pool: accounts.h. */
 struct account {
     char *project, *pool;
@@ -219,7 +225,7 @@ struct account {
     struct account *next;     /* of the same slot of core->accounts */
     struct account_day *days; /* rising */
     size_t day_count, day_capacity;
-    int64_t most_day_us; /* no day has more system_us */
+    struct past_usage past;
     /* live, or following from jobs */
     size_t jobs;
     uint64_t systems;

@@ -213,8 +213,8 @@ static void rehash(struct core *core, struct account *account, struct account_da
 {
     owned(usage_state_done) struct usage_state state = {};
 
-    if (day->use[RESOURCE_SYSTEMS] > account->most_day_us)
-        account->most_day_us = day->use[RESOURCE_SYSTEMS];
+    if (day->day < account->past.today)
+        account->past.half_life_us = 0;
     usage_state(account, day, &state);
     hash_replace(core, &day->hash, &state.message.base);
 }

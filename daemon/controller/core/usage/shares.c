@@ -18,47 +18,54 @@ static uint32_t shares_of(const struct core *core, const char *project, bool of_
     return 1;
 }
 
-/* The decay of each past day, for one computation of the shares. Each day counts as if all of it
- * had been used at its end. */
+/* The decays for one computation of the shares. Each day counts as if all of it had been used at
+ * its end. A past day first decays to the start of today, and from there to the present. */
 struct decays {
-    const struct core *core;
-    int64_t today;
+    int64_t today, half_life_us;
+    struct score_decay since_midnight;
     size_t count;                           /* the entries that have been computed */
-    struct score_decay items[ACCOUNT_DAYS]; /* from today backwards */
+    struct score_decay items[ACCOUNT_DAYS]; /* to the start of today, from yesterday backwards */
 };
 
-static struct score_decay compute_decay(const struct core *core, int64_t day)
-{
-    return score_decay_of(core->now_us - (day + 1) * DAY_US, core->score.half_life_us);
-}
-
-/* An idle account keeps older days, and a clock that was set back leaves days in the future. */
 static struct score_decay decay_of(struct decays *decays, int64_t day)
 {
-    int64_t ago = decays->today - day;
+    size_t ago = (size_t)(decays->today - 1 - day);
 
-    if ((uint64_t)ago < decays->count)
-        return decays->items[ago];
-    if (ago < 0 || ago >= ACCOUNT_DAYS)
-        return compute_decay(decays->core, day);
-    for (; decays->count <= (size_t)ago; decays->count++)
+    for (; decays->count <= ago; decays->count++)
         decays->items[decays->count] =
-            compute_decay(decays->core, decays->today - (int64_t)decays->count);
+            score_decay_of((int64_t)decays->count * DAY_US, decays->half_life_us);
     return decays->items[ago];
 }
 
-static int64_t decayed_usage(struct decays *decays, const struct account *account)
+/* The first `count` days of the account are in the past. An idle account may have days that its
+ * next charge will drop, and those do not count. */
+static int64_t past_usage_us(struct decays *decays, struct account *account, size_t count)
 {
-    int64_t sum_us = 0;
+    struct past_usage *past = &account->past;
 
-    for (size_t i = account->day_count; i-- > 0;) {
-        const struct score_decay decay = decay_of(decays, account->days[i].day);
-        if (!decay.factor || !(account->most_day_us >>
-                               decay.halvings)) /* nothing is left of the earlier days either */
+    if (past->today == decays->today && past->half_life_us == decays->half_life_us)
+        return past->usage_us;
+    *past = (struct past_usage){ .today = decays->today, .half_life_us = decays->half_life_us };
+    while (count-- && account->days[count].day > decays->today - ACCOUNT_DAYS) {
+        const struct score_decay decay = decay_of(decays, account->days[count].day);
+        if (!decay.factor) /* nothing is left of the earlier days either */
             break;
-        sum_us += score_decay_apply(decay, account->days[i].use[RESOURCE_SYSTEMS]);
+        past->usage_us += score_decay_apply(decay, account->days[count].use[RESOURCE_SYSTEMS]);
     }
-    return sum_us + account_running_us(decays->core, account);
+    return past->usage_us;
+}
+
+static int64_t decayed_usage(const struct core *core, struct decays *decays,
+                             struct account *account)
+{
+    int64_t sum_us = account_running_us(core, account);
+    size_t count = account->day_count;
+
+    /* A clock that was set back leaves days in the future. */
+    while (count && account->days[count - 1].day >= decays->today)
+        sum_us += account->days[--count].use[RESOURCE_SYSTEMS];
+    return sum_us +
+           score_decay_apply(decays->since_midnight, past_usage_us(decays, account, count));
 }
 
 /* Equal projects get equal numbers. `firsts` has an account of each project so far. */
@@ -77,7 +84,11 @@ void accounts_compute_shares(struct core *core, const char *pool)
 {
     size_t count = 0, capacity = 0, score_capacity = 0, first_capacity = 0, projects = 0,
            cursor = 0;
-    struct decays decays = { .core = core, .today = day_of(core->now_us) };
+    int64_t today = day_of(core->now_us), half_life_us = core->score.half_life_us;
+    struct decays decays = { .today = today,
+                             .half_life_us = half_life_us,
+                             .since_midnight =
+                                 score_decay_of(core->now_us - today * DAY_US, half_life_us) };
     owned(free) const struct account **firsts = NULL;
     owned(free) struct account **accounts = NULL;
     owned(free) struct score_account *scores = NULL;
@@ -96,7 +107,7 @@ void accounts_compute_shares(struct core *core, const char *pool)
                                             shares_of(core, account->project, false, 0),
                                         .user_shares = shares_of(core, account->project, true,
                                                                  core_user_uid(core, account->uid)),
-                                        .usage_us = decayed_usage(&decays, account) };
+                                        .usage_us = decayed_usage(core, &decays, account) };
             count++;
         }
     score_shares(scores, count);
