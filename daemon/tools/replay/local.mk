@@ -22,8 +22,8 @@ libreplay_a_SOURCES = \
   daemon/tools/replay/trace_table.c \
   daemon/tools/replay/trace_swf.c \
   daemon/tools/replay/usage.c daemon/tools/replay/usage.h
-REPLAY_LIBS = libreplay.a libio.a $(CORE_LIBS) $(ZLIB_LIBS) $(CSV_LIBS)
+REPLAY_LIBS = libreplay.a libconfig.a libio.a $(CORE_LIBS) $(ZLIB_LIBS) $(CSV_LIBS)
 
 helper_PROGRAMS += wafer-replay
 wafer_replay_SOURCES = daemon/tools/replay/main.c daemon/tools/replay/pool.c daemon/tools/replay/pool.h
-wafer_replay_LDADD = libreplay.a libconfig.a $(REPLAY_LIBS)
+wafer_replay_LDADD = $(REPLAY_LIBS)
