@@ -149,7 +149,7 @@ offences() {
                 print file " (" group ") includes " header " of the " group_of[name[1]] " group"
             else if (!index(allowed[folder], " " target " ") && (target != "io" || index(ENVIRON["PURE"], " " folder " ")))
                 print file " (" folder ") includes " target "/"
-            else if (target == "core" && folder != "core" && name[depth] !~ /^(core|preemption|quotas)\.h$/)
+            else if (target == "core" && folder != "core" && name[depth] !~ /^(core|preemption|quotas|rule_keys)\.h$/)
                 print file " includes " header ", which is private to the core"
             else if (header ~ /^core\/request\// && file !~ /^daemon\/controller\/core\/((core|dispatch)\.c$|request\/)/)
                 print file " includes " header ", but only core.c and dispatch.c may use request/"

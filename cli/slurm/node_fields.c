@@ -97,6 +97,13 @@ static void print_text(const char *text, const char *otherwise, struct buffer *o
     buffer_append_text(out, text ? text : otherwise);
 }
 
+char *node_most_text(const Wafer__Queue *queue, const char *unlimited)
+{
+    if (!queue->has_job_nodes_max && !queue->has_systems_max)
+        return text_copy(unlimited);
+    return text_format("%u", queue->has_job_nodes_max ? queue->job_nodes_max : queue->systems_max);
+}
+
 void node_field_print(const struct node_field *field, const struct node_line *line,
                       struct buffer *out)
 {
@@ -137,12 +144,11 @@ void node_field_print(const struct node_field *field, const struct node_line *li
         else
             buffer_append_text(out, "Unknown");
         break;
-    case 's':
-        if (queue->has_systems_max)
-            buffer_format(out, "1-%u", queue->systems_max);
-        else
-            buffer_append_text(out, "1-infinite");
+    case 's': {
+        owned(free) char *most = node_most_text(queue, "infinite");
+        buffer_format(out, "%u-%s", queue->job_nodes_min ?: 1, most);
         break;
+    }
     default: buffer_append_text(out, field->constant);
     }
 }

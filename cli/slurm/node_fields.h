@@ -27,4 +27,7 @@ const struct node_field *node_field_find(char letter, const char *name);
 void node_field_print(const struct node_field *field, const struct node_line *line,
                       struct buffer *out);
 
+/* The most nodes of a job in the queue, or `unlimited`. The caller frees it. */
+char *node_most_text(const Wafer__Queue *queue, const char *unlimited);
+
 #endif

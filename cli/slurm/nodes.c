@@ -9,6 +9,7 @@
 #include "cli/client/listing.h"
 #include "cli/slurm/format/fields.h"
 #include "cli/slurm/format/layout.h"
+#include "cli/slurm/node_fields.h"
 #include "cli/slurm/slurm.h"
 #include "gpu/vendor.h"
 
@@ -197,7 +198,7 @@ static void print_partition(const struct selection *selection, const struct part
                             const Wafer__Queue *queue, const char *newline, struct buffer *out)
 {
     owned(strings_done) struct strings names = { NULL, 0 };
-    owned(free) char *most = text_format("%u", queue->systems_max);
+    owned(free) char *most = node_most_text(queue, "UNLIMITED");
     uint32_t cpus = 0, gpus = 0;
     int64_t memory_mib = 0;
 
@@ -213,15 +214,16 @@ static void print_partition(const struct selection *selection, const struct part
     buffer_format(out, "PartitionName=%s%sAllocNodes=ALL Default=%s QoS=N/A%s", queue->name,
                   newline, strcmp(queue->name, partitions->usual) == 0 ? "YES" : "NO", newline);
     print_limit("DefaultTime", queue->has_limit_default_s, queue->limit_default_s, "NONE", out);
-    buffer_format(out, " Hidden=NO%sMaxNodes=%s ", newline,
-                  queue->has_systems_max ? most : "UNLIMITED");
+    buffer_format(out, " Hidden=NO%sMaxNodes=%s ", newline, most);
     print_limit("MaxTime", queue->has_limit_max_s, queue->limit_max_s, "UNLIMITED", out);
-    buffer_format(out, " MinNodes=0%sNodes=", newline);
+    buffer_format(out, " MinNodes=%u%sNodes=", queue->job_nodes_min, newline);
     hostlist_format(names.items, names.count, out);
     buffer_format(out, "%sRootOnly=NO ReqResv=NO OverSubscribe=NO", newline);
     buffer_format(out, "%sState=%s TotalCPUs=%u TotalNodes=%zu", newline,
                   queue->stopped ? "DOWN" : "UP", cpus, names.count);
-    buffer_format(out, "%sDefMemPerNode=UNLIMITED MaxMemPerNode=UNLIMITED", newline);
+    owned(free) char *memory = text_format("%" PRId64, queue->memory_default_bytes >> 20);
+    buffer_format(out, "%sDefMemPerNode=%s MaxMemPerNode=UNLIMITED", newline,
+                  queue->has_memory_default_bytes ? memory : "UNLIMITED");
     buffer_format(out, "%sTRES=cpu=%u,mem=%" PRId64 "M,node=%zu,billing=%u", newline, cpus,
                   memory_mib, names.count, cpus);
     if (gpus)

@@ -19,7 +19,8 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.6.0.sh tests/compat/programs_0.6.0.
 EXTRA_DIST += tests/compat/0.6.0.tar.gz tests/compat/0.6.0-programs.tar.gz tests/compat/0.6.0-in-place.tar.gz \
   tests/compat/record_in_place.sh
 dist_check_SCRIPTS += tests/compat/restore.sh
-dist_check_SCRIPTS += tests/compat/previous_release.sh tests/compat/previous_controller.sh tests/compat/too_old.sh \
+dist_check_SCRIPTS += tests/compat/previous_release.sh tests/compat/previous_controller.sh tests/compat/previous_usage.sh \
+  tests/compat/too_old.sh \
   tests/compat/too_old_personal.sh tests/compat/spool.sh
 EXTRA_DIST += tests/compat/releases_lib.sh tests/compat/previous_tests.sh tests/compat/previous_tests.known
 dist_check_SCRIPTS += tests/compat/upgrade_0.7.0.sh tests/compat/programs_0.7.0.sh tests/compat/frameworks.sh

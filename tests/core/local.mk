@@ -69,6 +69,11 @@ TESTS += tests/core/test_lost_access
 tests_core_test_lost_access_SOURCES = $(tests_core_scenario) tests/core/test_lost_access.c
 tests_core_test_lost_access_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/core/test_limit
+TESTS += tests/core/test_limit
+tests_core_test_limit_SOURCES = tests/core/test_limit.c
+tests_core_test_limit_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
 check_PROGRAMS += tests/core/test_suspensions
 TESTS += tests/core/test_suspensions
 tests_core_test_suspensions_SOURCES = $(tests_core_scenario) tests/core/test_suspensions.c

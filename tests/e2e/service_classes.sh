@@ -134,7 +134,7 @@ rules 'every: user, default_priority: p3' 'project: a, default_priority: p1' 'qu
     "every: user, $p1, max_limit: 1h" && run 0 policy reload && first=$(submit --project a "$file") &&
     priority_is "$first" 199 && same "$(field "$first" .limit_s)" 3600 && priority_is "$(submit "$file")" 399 &&
     priority_is "$(submit --project a --queue gpu "$file")" 299 &&
-    priority_is "$(submit --project a --set fallback.pool=gpu "$file")" 299
+    priority_is "$(submit --project a --set fallback.pool=gpu "$file")" 199
 ok "a project's default priority comes before a user's, within every maximum"
 reloads() { # SED_PATTERN...: each edit alone changes the quota
     for edit; do
@@ -178,9 +178,15 @@ run 64 replay --systems 4 --quotas gpu "$folder/trace.csv" && err_has 'requires 
     run 64 replay --systems 4 --priorities debug "$folder/trace.csv" && err_has NAME=PRIORITY &&
     run 64 replay --systems 4 --priorities debgu=p1 "$folder/trace.csv" && err_has "QOS or queue 'debgu'" &&
     rules 'every: user, uid: 1' && run 65 replay --systems 4 --policies "$folder/policies" --quotas gpu "$folder/trace.csv" &&
-    example scavenger && run 0 replay --systems 4 --policies "$folder/policies" --quotas gpu "$folder/trace.csv" &&
-    err_has 'preempt, system_hours'
+    example owners && run 0 replay --systems 4 --policies "$folder/policies" --quotas gpu "$folder/trace.csv" &&
+    err_has 'preempt, max_grace'
 ok 'replay: it refuses bad input, and names what it does not simulate'
+replay_in() { run "$1" replay --systems 4 --policies "$folder/policies" --quotas "$2" "$folder/trace.csv"; } # STATUS POOL
+example scavenger && replay_in 65 gpu && err_has 'quotas[0]: a replay cannot apply used.systems' &&
+    example allocation && replay_in 65 gpu && err_has 'cannot apply default.qos' && err_has 'cannot apply only.qos, held.cpus, held.memory' &&
+    rules 'queue: gpu, held: {cpus: 1}' && replay_in 65 gpu && replay_in 0 wafer &&
+    rules 'every: user, only: {projects: [nlp]}, each: {systems: 1}' && starts_are '1,0 3,100 4,100 5,100' --quotas gpu
+ok 'replay: it rejects a rule for its pool that it cannot apply'
 cut -d, -f1-5 "$folder/trace.csv" >"$folder/anonymous.csv"
 rules 'every: user, max_systems: 2' &&
     run 0 replay --systems 4 --policies "$folder/policies" --quotas gpu --priorities debug=p2 --priorities debug=p1 "$folder/trace.csv" &&

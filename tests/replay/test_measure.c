@@ -7,11 +7,11 @@
 
 /* Worked by hand: two users, two queues, four systems. */
 static struct trace_job jobs[] = {
-    { 1, 100, 50, 60, 2, 2, 1, 1, 0, 0, 0, false, 0 },  /* waits 0: slowdown 1 */
-    { 2, 110, 100, 99, 4, 4, 2, 1, 0, 0, 0, false, 0 }, /* waits 40: 1.4 */
-    { 3, 120, 2, 5, 1, 1, 2, 2, 0, 0, 0, false, 0 },    /* waits 58, of at least 10 s: 6 */
-    { 4, 130, 10, 10, 1, 1, 0, 2, 0, 0, 0, false, 0 },  /* of no known user; waits 120: 13 */
-    { 5, 140, 10, 10, 9, 9, 1, 1, 0, 0, 0, false, 0 },  /* never ran */
+    { 1, 100, 50, 60, 2, 2, 1, .queue = 1 },  /* waits 0: slowdown 1 */
+    { 2, 110, 100, 99, 4, 4, 2, .queue = 1 }, /* waits 40: 1.4 */
+    { 3, 120, 2, 5, 1, 1, 2, .queue = 2 },    /* waits 58, of at least 10 s: 6 */
+    { 4, 130, 10, 10, 1, 1, 0, .queue = 2 },  /* of no known user; waits 120: 13 */
+    { 5, 140, 10, 10, 9, 9, 1, .queue = 1 },  /* never ran */
 };
 static int64_t starts_s[] = { 100, 150, 178, 250, -1 };
 static int64_t ends_s[] = { 150, 250, 180, 260, -1 };

@@ -93,9 +93,8 @@ static void read_scheduling(struct settings *settings, struct findings *findings
     warn_of_avoidable_quota(settings, findings);
     settings->schedule = scheduling_file_rules(settings->scheduling);
     settings->preempt = scheduling_file_preempt(settings->scheduling);
-    if (settings->pool_count)
-        quota_file_read(findings, settings->scheduling, settings->pools, settings->pool_count,
-                        &settings->quotas);
+    quota_file_read(findings, settings->scheduling, settings->pool_count ? settings->pools : NULL,
+                    settings->pool_count, &settings->quotas);
 }
 
 static void free_scheduling(struct settings *settings)

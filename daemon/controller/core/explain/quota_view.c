@@ -3,6 +3,7 @@
 #include "base/date.h"
 #include "base/decimal.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "core/attempt/storing.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
@@ -12,9 +13,9 @@
 
 #define SET_MOST(view, field, rule, measure, resource, unit)                                       \
     do {                                                                                           \
-        int64_t most = rule_limit(rule, measure, resource).most;                                   \
-        if (most != NO_LIMIT)                                                                      \
-            SET(view, field, (typeof((view)->field))(most / (unit)));                              \
+        int64_t bound = rule_limit(rule, measure, resource).most;                                  \
+        if (bound != NO_LIMIT)                                                                     \
+            SET(view, field, (typeof((view)->field))(bound / (unit)));                             \
     } while (0)
 
 /* What a quota, a queue and a user show alike. */
@@ -51,8 +52,20 @@ static bool is_shown(const struct quota_scope *scope, const struct limit *limit)
 void view_queue_limits(const struct pool *pool, Wafer__Queue *ret)
 {
     const struct quota_scope scope = quota_plain_scope(pool->core, QUOTA_QUEUE, 0, pool->name);
+    int64_t fewest = rule_limit(scope.rule, MEASURE_EACH, RESOURCE_NODES).least, most = NO_LIMIT;
 
     SET_QUEUE_LIMITS(ret, &scope);
+    if (scope.rule->defaults.memory_bytes)
+        SET(ret, memory_default_bytes, scope.rule->defaults.memory_bytes);
+    scope_foreach_limit(
+        &scope, pool,
+        limit) if ((limit->resource == RESOURCE_NODES || limit->resource == RESOURCE_SYSTEMS) &&
+                   (limit->measure == MEASURE_EACH || limit->measure == MEASURE_HELD)) most =
+        min_i64(most, limit->most);
+    if (fewest)
+        SET(ret, job_nodes_min, (uint32_t)fewest);
+    if (most != NO_LIMIT)
+        SET(ret, job_nodes_max, (uint32_t)most);
 }
 
 void view_user_limits(const struct core *core, uid_t uid, Wafer__Whoami__Limits *ret)

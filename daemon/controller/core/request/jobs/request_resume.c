@@ -205,6 +205,17 @@ static char *priority_drop(const struct request *request, const char *queue, Waf
     return text_format("p0 is reserved for operators, so the job resumes as %s", text);
 }
 
+/* A note if `job`, which may be NULL, has a lower default priority than the job that it resumes. */
+static char *lower_default_text(const Wafer__JobState *ended, const struct job *job)
+{
+    uint32_t before = ended->job_class ? ended->job_class->priority : PRIORITY_DEFAULT;
+
+    if (!job || job_priority(job) <= before)
+        return NULL;
+    return text_format("the job resumes as p%u, which is now its default priority",
+                       priority_level(job_priority(job)));
+}
+
 /* False: answered. */
 static bool change_arguments(struct request *request, uint64_t job, Wafer__JobSpec *spec)
 {
@@ -424,10 +435,13 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     if (has_start && admit(request, &admission) &&
         (submission.weights_only || !nothing_to_do(request, &terms, submission.origin)) &&
         submission_read_after(request, &awaiting, &submission)) {
+        uint64_t next_id = request->core->next_job;
         if (asked->plan)
             plan_resume_ended(request, ended, &submission, times);
         else
             submission_make(request, &submission, spec->project);
+        if (!lowered && !spec->priority)
+            lowered = lower_default_text(ended, core_job(request->core, next_id));
         if (lowered)
             effect_warn(request->core, lowered);
         if (late)
