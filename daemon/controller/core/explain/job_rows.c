@@ -5,9 +5,9 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "batch/batch_script.h"
-#include "batch/pool_options.h"
 #include "core/placement/capable.h"
 #include "core/state/state.h"
+#include "core/usage/job_class.h"
 #include "model/message.h"
 #include "model/program_resources.h"
 
@@ -150,11 +150,13 @@ static bool is_one_node(const struct core *core, const struct job_source *job)
 }
 
 /* NULL means "normal", which would be wrong if that is the name of another priority. */
-static char *qos_text(const struct core *core, const Wafer__Job *view)
+static char *qos_text(const struct core *core, const struct job_source *job)
 {
-    uint32_t priority = view->has_priority ? view->priority : PRIORITY_DEFAULT;
-    const char *name = view->qos ?: qos_of_priority(&core->qos, priority, NULL);
+    uint32_t priority = job->view->has_priority ? job->view->priority : PRIORITY_DEFAULT;
+    const char *name = job->state->job_class ? job->state->job_class->qos : NULL;
 
+    if (!name && core->qos.count)
+        name = qos_of_priority(&core->qos, priority, job->spec ? spec_qos(core, job->spec) : NULL);
     return name || !qos_find(&core->qos, "normal") ? text_copy(name)
                                                    : text_format("p%u", priority_level(priority));
 }
@@ -226,7 +228,7 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
     }
     if (view->has_priority)
         SET(row, priority, view->priority);
-    row->qos = qos_text(core, view);
+    row->qos = qos_text(core, job);
     if (view->reason)
         SET(row, reason, view->reason->code);
     add_times(state, view, row);
