@@ -830,7 +830,7 @@ START_TEST(a_quota_limits_the_priority)
             "the maximum priority for project guests is p3");
     refuses("0s submit priority=p1 fallback.pool=gpu", "for queue gpu is p2");
     run("0s submit project=guests systems.count=3");
-    ck_assert_uint_eq(job(1)->spec->terms.priority, 399);
+    ck_assert_uint_eq(job_priority(job(1)), 399);
     refuses("0s update job=1 priority=p1", "p1 is too high");
     run("0s submit priority=p1 systems.count=3");
     refuses("0s update job=2 project=guests", "p1 is too high");

@@ -144,7 +144,8 @@ START_TEST(a_job_meets_each_limit_of_a_new_project_or_queue)
         text_format("ask quota_set rule={%s,+%s}", is_queue ? "queue:+gpu" : "project:+vision",
                     limits[_i / 2].limit);
 
-    run("submit uid=7 project=nlp systems.count=2 limit=4h checkpoint.grace=5m array=1-3 " WAITS);
+    run("submit uid=7 project=nlp priority=p2 systems.count=2 limit=4h checkpoint.grace=5m "
+        "array=1-3 " WAITS);
     run("submit uid=8 project=vision queue=gpu " WAITS);
     run(rule);
     refuses(is_queue ? "update job=1 uid=7 queue=gpu" : "update job=1 uid=7 project=vision",
