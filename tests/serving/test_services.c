@@ -548,6 +548,18 @@ START_TEST(a_rollback_that_adds_replicas_needs_room_in_the_quota)
 }
 END_TEST
 
+START_TEST(replicas_and_standbys_count_with_their_own_demands)
+{
+    struct quota_rule rule = { .kind = QUOTA_USER, .every = true };
+
+    core->pools[1].gpus = scenario->shadow->pools[1].gpus = scenario->site.gpus[1] = 2;
+    rule_limit_get(&rule, MEASURE_ACTIVE, RESOURCE_GPUS)->most = 2;
+    core_set_quotas(core, &(struct quota_rules){ &rule, 1, 0 });
+    assert_has(try_up(OWNER, "chat", "spec.fallback.pool=gpu replicas=3 standby=2"), "E_QUOTA");
+    up("spec.fallback.pool=gpu replicas=3 standby=1");
+}
+END_TEST
+
 START_TEST(quotas_and_budgets_apply_to_replicas)
 {
     run("quotas user:every=d1h,s1,b5000");
@@ -728,6 +740,7 @@ int main(void)
     tcase_add_test(tcase, only_an_explicit_time_limit_applies_to_a_replica);
     tcase_add_test(tcase, replicas_return_from_their_fallback_pool_one_at_a_time);
     tcase_add_test(tcase, a_rollback_that_adds_replicas_needs_room_in_the_quota);
+    tcase_add_test(tcase, replicas_and_standbys_count_with_their_own_demands);
     tcase_add_test(tcase, quotas_and_budgets_apply_to_replicas);
     tcase_add_loop_test(tcase, a_replica_starts_before_a_maintenance_that_keeps_other_jobs_waiting,
                         0, 4);

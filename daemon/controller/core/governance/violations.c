@@ -1,6 +1,5 @@
 #include "core/governance/violations.h"
 
-#include <stdckdint.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -167,27 +166,100 @@ static struct violation *add_limit(const struct trial *trial, const struct limit
     return &trial->list->items[trial->list->count - 1];
 }
 
-/* The wanted replicas and standbys that the quota selects, without those that it already has. */
-static int64_t added_replicas(const struct trial *trial)
+static struct demand demand_for(const struct core *core, const struct pool_demand *there)
+{
+    return demand_of_spec(there->pool, there->spec, there->systems,
+                          qos_factor_micro(&core->qos, there->class.qos));
+}
+
+/* What the active job counts as in the quota, if it has the size that it asks for. */
+static int64_t present_amount(const struct quota *quota, const struct job *job)
+{
+    return quota && job && quota_counts(quota, job)
+               ? quota_need_with(quota, job, demand_systems_in(job, job_queue(job)))
+               : 0;
+}
+
+/* What the wanted replicas and standbys need of the limit, beyond those that the service has. */
+static __int128 added_by_replicas(const struct trial *trial, const struct limit *limit,
+                                  const struct quota *quota, int64_t each)
 {
     const struct proposal *proposal = trial->proposal;
-    int64_t count = 0;
+    __int128 added = 0;
 
     for (enum pool_use use = 0; use < POOL_USES; use++) {
+        const struct pool_demand *there = &proposal->pools[use];
         const struct quota_party party = party_in(proposal, use);
-        if (scope_selects(trial->scope, &party))
-            count += (int64_t)proposal->pools[use].jobs;
+        if (!there->jobs || !scope_selects(trial->scope, &party))
+            continue;
+        added += (__int128)there->jobs * (limit->resource == RESOURCE_JOBS
+                                              ? 1
+                                              : demand_for(trial->core, there).of[limit->resource]);
     }
     for (size_t i = 0; proposal->service && i < proposal->service->n_replicas; i++) {
         const struct job *job = core_job(trial->core, proposal->service->replicas[i]->job);
-        if (!job || job_state_is_terminal(job->state.state) || replica_is_leaving(job) ||
-            job_is_storing(job))
-            continue;
-        const struct quota_party party = job_party(trial->core, job);
-        count -= scope_selects(trial->scope, &party);
+        if (job && !job_state_is_terminal(job->state.state) && !replica_is_leaving(job) &&
+            !job_is_storing(job))
+            added -= present_amount(quota, job);
     }
     /* A new revision starts its first replica beside the old ones. */
-    return count < 1 && proposal->enters_project && trial->use == POOL_OWN ? 1 : count;
+    return added < each && proposal->enters_project && trial->use == POOL_OWN ? each : added;
+}
+
+struct addition {
+    const struct limit *limit;
+    uint64_t party; /* the hash of the project's or queue's name */
+    __int128 amount;
+};
+
+static __int128 additions_add(struct additions *additions, const struct quota_scope *scope,
+                              const struct limit *limit, int64_t amount)
+{
+    uint64_t party = scope->name ? hash64(scope->name, strlen(scope->name)) : 0;
+
+    for (size_t i = 0; i < additions->count; i++)
+        if (additions->items[i].limit == limit && additions->items[i].party == party)
+            return additions->items[i].amount += amount;
+    ARRAY_RESERVE(additions->items, additions->count, additions->capacity);
+    additions->items[additions->count++] = (struct addition){ limit, party, amount };
+    return amount;
+}
+
+/* A running job that an update brings into the scope keeps its demand. quota_moves.h checks that
+ * job alone, so it counts here only together with other tasks of its array. */
+static __int128 added_by_running(const struct trial *trial, const struct limit *limit)
+{
+    const struct proposal *proposal = trial->proposal;
+    const struct job *job = proposal->job;
+
+    if (!proposal->additions || !job || !job_holds_systems(job) || !trial->is_entered ||
+        trial->use != POOL_OWN || limit->measure != MEASURE_ACTIVE)
+        return 0;
+    int64_t own = demand_of_job(job, job_held_count(job)).of[limit->resource];
+    __int128 sum = additions_add(proposal->additions, trial->scope, limit, own);
+    return sum > own ? sum : 0;
+}
+
+/* What the request adds to a limit on waiting or active jobs. A job that stays in the scope adds
+ * its growth, such as more systems or a higher price. */
+static __int128 added_by_request(const struct trial *trial, const struct limit *limit,
+                                 const struct quota *quota, int64_t each)
+{
+    const struct proposal *proposal = trial->proposal;
+    uint64_t jobs = proposal->pools[trial->use].jobs;
+    int64_t growth = each - present_amount(quota, proposal->job);
+
+    if (proposal->counts_replicas)
+        return added_by_replicas(trial, limit, quota, each);
+    if (!jobs)
+        return added_by_running(trial, limit);
+    if (growth <= 0)
+        return 0;
+    if (!proposal->additions)
+        return (__int128)jobs * growth;
+    /* The tasks of an active array may differ in size, but each is one job. */
+    __int128 sum = additions_add(proposal->additions, trial->scope, limit, growth);
+    return limit->resource == RESOURCE_JOBS && sum < jobs ? jobs : sum;
 }
 
 /* What one job counts as in the limit. Negative: it is not checked. */
@@ -216,17 +288,15 @@ static int64_t amount_of(const struct trial *trial, const struct limit *limit)
 static void find_in_count(const struct trial *trial, const struct limit *limit, int64_t each)
 {
     const struct proposal *proposal = trial->proposal;
-    int64_t jobs = proposal->counts_replicas ? added_replicas(trial)
-                                             : (int64_t)proposal->pools[trial->use].jobs;
     const struct quota *quota = quota_find(trial->core, trial->scope, limit);
-    int64_t present = quota ? quota->used : 0, added;
+    __int128 sum = each ? added_by_request(trial, limit, quota, each) : 0;
+    int64_t present = quota ? quota->used : 0, added = sum < NO_LIMIT ? (int64_t)sum : NO_LIMIT;
+    int64_t alone = max_i64(added, each);
 
-    if (jobs < 1 || !each)
+    if (sum <= 0)
         return;
-    if (ckd_mul(&added, jobs, each))
-        added = NO_LIMIT;
-    if (added > limit->most && added > 1 && !proposal->counts_replicas) {
-        add_limit(trial, limit, added);
+    if (alone > limit->most && alone > 1 && !proposal->counts_replicas) {
+        add_limit(trial, limit, alone);
     } else if (added > limit->most - present) {
         struct violation *violation =
             add_limit(trial, limit, min_i64(added, NO_LIMIT - present) + present);
@@ -241,22 +311,18 @@ static void find_in_limit(const struct trial *trial, const struct limit *limit)
 
     if (amount < 0)
         return;
-    if (limit->measure >= MEASURE_ACTIVE) {
-        if (trial->is_entered)
-            find_in_count(trial, limit, amount);
-    } else if (amount < limit->least || amount > limit->most) {
+    if (limit->measure >= MEASURE_ACTIVE)
+        find_in_count(trial, limit, amount);
+    else if (amount < limit->least || amount > limit->most)
         add_limit(trial, limit, amount);
-    }
 }
 
 static void find_in_pool(const struct core *core, const struct proposal *proposal,
                          enum pool_use use, struct violations *list)
 {
-    const struct pool_demand *there = &proposal->pools[use];
     const struct quota_party party = party_in(proposal, use);
     const struct quota_party before = proposal->job ? job_party(core, proposal->job) : party;
-    const struct demand demand = demand_of_spec(there->pool, there->spec, there->systems,
-                                                qos_factor_micro(&core->qos, there->class.qos));
+    const struct demand demand = demand_for(core, &proposal->pools[use]);
 
     party_foreach_scope(core, &party, each)
     {

@@ -45,6 +45,17 @@ struct pool_demand {
     uint64_t jobs;              /* that the request brings to the quotas of this pool */
 };
 
+/* What the earlier tasks of one request add to each limit on waiting or active jobs. */
+struct additions {
+    struct addition *items;
+    size_t count, capacity;
+};
+
+static inline void additions_donep(struct additions *additions)
+{
+    free(additions->items);
+}
+
 struct proposal {
     const struct job *job; /* the active job that this describes or changes, or NULL */
     uid_t uid;
@@ -59,6 +70,7 @@ struct proposal {
 
     struct pool_demand pools[POOL_USES];
     int64_t limit_us, grace_us; /* 0: not checked */
+    struct additions *additions; /* if set, violations_find() adds this job to them */
     /* For replicas, `jobs` are the wanted totals, which include the replicas of `service`. */
     bool counts_replicas;
     const Wafer__ServiceState *service; /* NULL for a new service */

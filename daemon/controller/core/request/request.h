@@ -102,6 +102,8 @@ struct replicas {
     uint32_t count, standby;
 };
 
+struct additions;
+
 /* A job as it would be if the request were accepted. */
 struct admission {
     const struct job *previous; /* the active job that changes; NULL for a new job */
@@ -114,6 +116,7 @@ struct admission {
     uint32_t systems;   /* overrides the count in the spec, unless 0 */
     uint64_t job_count; /* jobs that the request creates, or moves to `queue` */
     uint64_t waiting_count; /* pending and held jobs that an update gives other quotas, so far */
+    struct additions *additions; /* shared by the active jobs that one request changes */
     bool whole_array;   /* all tasks of the array of `previous` change alike */
     const struct replicas *replicas; /* that the request wants of a service, or NULL */
     bool adds_replicas; /* to a revision that was admitted earlier */

@@ -619,12 +619,13 @@ static bool check_quotas(struct request *request, const struct candidate *job)
     return !worst;
 }
 
-/* A running job cannot wait for the quotas of its new terms, so they must have room now. */
+/* A running job cannot wait for the quotas of its new terms, so they must have room now. A job
+ * that moves gets those terms only after it has stopped. */
 static bool check_quota_room(struct request *request, const struct candidate *job)
 {
     const struct running_change change = { job->asked->previous, job->asked->whole_array,
                                            job->party.class, job->proposal.limit_us };
-    char *why = change.job && job_holds_systems(change.job)
+    char *why = change.job && job_holds_systems(change.job) && !(job->changed & USES_POOL)
                     ? quotas_change_refusal(request->core, &change)
                     : NULL;
 
@@ -997,6 +998,7 @@ static void set_proposal(const struct request *request, struct candidate *job)
     proposal->limit_us = job->is_replica ? 0 : quota_limit_us(job->terms);
     /* These requests cannot change the grace period, so job_grace_us() shortens it instead. */
     proposal->grace_us = asked->ended_job || asked->adds_replicas ? 0 : job->terms->grace_us;
+    proposal->additions = asked->additions;
     proposal->counts_replicas = asked->replicas != NULL;
     proposal->service = asked->replicas ? asked->replicas->service : NULL;
 }

@@ -7,27 +7,28 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "core/attempt/attempts.h"
+#include "core/attempt/divergence.h"
+#include "core/attempt/storing.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/in_place.h"
+#include "core/checkpoint/origins.h"
 #include "core/explain/view.h"
+#include "core/fallback/moves.h"
+#include "core/fallback/two_pools.h"
 #include "core/governance/lost_access.h"
 #include "core/governance/parents.h"
-#include "core/attempt/attempts.h"
-#include "core/checkpoint/checkpoints.h"
+#include "core/governance/violations.h"
 #include "core/job/dependencies.h"
-#include "core/attempt/divergence.h"
-#include "core/checkpoint/in_place.h"
-#include "core/fallback/moves.h"
-#include "core/checkpoint/origins.h"
-#include "core/attempt/storing.h"
-#include "core/fallback/two_pools.h"
 #include "core/request/data/request_data.h"
+#include "core/request/jobs/submission.h"
 #include "core/request/request.h"
 #include "core/usage/job_class.h"
-#include "core/request/jobs/submission.h"
-#include "model/given_up.h"
-#include "model/message.h"
 #include "model/bind/priority.h"
+#include "model/given_up.h"
 #include "model/job/base_model.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/relative_time.h"
 #include "model/trainer/fallback_size.h"
 #include "policy/login_secrets.h"
@@ -518,7 +519,7 @@ static bool may_move(struct request *request, const struct job *job)
 
 /* One of `count` that are to go on; `before` may, too, or is NULL. False: answered. */
 static bool may_resume_live(struct request *request, const struct job *job,
-                            const struct job *before, size_t count)
+                            const struct job *before, size_t count, struct additions *additions)
 {
     const Wafer__ResumeRequest *asked = request->message->resume;
     uint64_t step, epoch, id = job->state.id;
@@ -563,6 +564,7 @@ static bool may_resume_live(struct request *request, const struct job *job,
                        ? asked->systems
                        : job_systems_in(job, resume_pool(request, job) ?: job_queue(job)),
         .job_count = count,
+        .additions = additions,
         .is_released = job->state.state == WAFER__JOB__STATE__HELD,
     };
     /* Job files may be long, and the elements of an array nearly always share one. */
@@ -687,9 +689,11 @@ static struct job **resumed_jobs(const struct request *request, struct job *job,
 /* All of them or none: every mistake is found before the first is recorded. */
 static void resume_jobs(struct request *request, struct job *const *jobs, size_t count)
 {
+    owned(additions_done) struct additions additions = {};
+
     for (size_t i = 0; i < count; i++)
         if (!task_is_permitted(request, jobs[i]) ||
-            !may_resume_live(request, jobs[i], i ? jobs[i - 1] : NULL, count))
+            !may_resume_live(request, jobs[i], i ? jobs[i - 1] : NULL, count, &additions))
             return;
     if (request->message->resume->plan) {
         resume_live(request, jobs[0]);

@@ -12,12 +12,13 @@
 #include "core/governance/clearance.h"
 #include "core/governance/lost_access.h"
 #include "core/governance/owner_groups.h"
+#include "core/governance/violations.h"
 #include "core/job/dependencies.h"
 #include "core/job/holds.h"
-#include "core/request/request.h"
 #include "core/request/jobs/submission.h"
-#include "model/program_resources.h"
+#include "core/request/request.h"
 #include "core/usage/job_class.h"
+#include "model/program_resources.h"
 #include "model/relative_time.h"
 
 #define ASSIGNMENTS_MAX 32
@@ -373,9 +374,19 @@ static void record_carried_approval(struct request *request, const struct job *j
     core_record(request->core, &record);
 }
 
-/* `waiting` counts the pending and held jobs that the request changes. */
+/* The pending and held jobs that the request changes. */
+struct waiting {
+    uint64_t count;
+    struct additions additions;
+};
+
+static void waiting_donep(struct waiting *waiting)
+{
+    additions_donep(&waiting->additions);
+}
+
 static bool may_change(struct request *request, const struct job *job, struct change *change,
-                       uint64_t *waiting)
+                       struct waiting *waiting)
 {
     const Wafer__UpdateRequest *asked = request->message->update;
 
@@ -393,10 +404,10 @@ static bool may_change(struct request *request, const struct job *job, struct ch
         return false;
     if (change->other_limit && !limit_is_ahead(request, job, change->terms.limit_us))
         return false;
-    *waiting += !job_has_systems(job); /* it counts only in the scopes that the job enters */
     const struct admission admission = {
         .previous = job,
-        .waiting_count = *waiting,
+        .waiting_count = job_has_systems(job) ? 0 : ++waiting->count,
+        .additions = &waiting->additions,
         .whole_array = job->array && array_target(request, asked->target),
         .spec = change->spec,
         .terms = &change->terms,
@@ -509,7 +520,7 @@ static bool is_as_seen(struct request *request, const struct job *job, bool is_a
 static bool update_array(struct request *request, struct array *array, struct change *change)
 {
     size_t bytes = 0;
-    uint64_t waiting = 0;
+    owned(waiting_done) struct waiting waiting = {};
 
     list_foreach (&array->elements, link) {
         struct job *element = CONTAINER_OF(link, struct job, array_link);
@@ -543,6 +554,7 @@ void on_update(struct request *request)
     struct array *array = array_target(request, asked->target);
     struct job *job = live_target(request, asked->target);
     owned(change_done) struct change change = { .spec = NULL };
+    owned(waiting_done) struct waiting waiting = {};
 
     if (!job)
         return;
@@ -554,7 +566,8 @@ void on_update(struct request *request)
     }
     if (!is_as_seen(request, job, array != NULL))
         return;
-    if (array ? !update_array(request, array, &change) : !may_change(request, job, &change, &(uint64_t){ 0 }))
+    if (array ? !update_array(request, array, &change)
+              : !may_change(request, job, &change, &waiting))
         return;
     if (!array)
         update(request, job, &change);
