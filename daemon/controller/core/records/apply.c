@@ -211,17 +211,24 @@ static void restart_age(struct core *core, Wafer__JobState *next)
     next->used = (Wafer__UsedState *)message_copy_into(&core->records->arena, &used.base);
 }
 
-/* A job gets its class when it is submitted, changed or moved. One that is older than the site's QOS
- * gets it with its next attempt. */
+static bool has_other_place(const struct job *job, const Wafer__JobState *next)
+{
+    return strcmp(next->queue ?: job->spec->terms.queue, job_queue(job)) != 0 ||
+           next->systems_count != job->state.systems_count ||
+           job_used(next)->fallback_systems != job_used(&job->state)->fallback_systems;
+}
+
+/* A job gets its class when it is submitted, changed, resized or moved. One that is older than the
+ * site's QOS gets it with its next attempt. */
 static void complete_class(struct core *core, Wafer__Record *record, struct spec *spec)
 {
     Wafer__JobState *next = record->job_state;
     const struct job *job = core_job(core, next->id);
-    bool lacks_class = record->kind == WAFER__RECORD_KIND__JOB_GRANTED && !next->job_class;
+    bool lacks_class = record->kind == WAFER__RECORD_KIND__JOB_GRANTED && !job_stored_qos(job);
 
     if (!quotas_exist(core) && !core->qos.count && !next->job_class)
         return;
-    if (!spec && !lacks_class && strcmp(next->queue ?: job->spec->terms.queue, job_queue(job)) == 0)
+    if (!spec && !lacks_class && !has_other_place(job, next))
         return;
     Wafer__JobClass *class = job_class_state(core, next, spec ?: job->spec);
     next->job_class =
