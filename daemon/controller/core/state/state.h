@@ -138,7 +138,7 @@ struct quota {
     struct list open_link;  /* core->open_quotas: there may be room again, or too little */
     struct list meter_link; /* core->meters, if the limit is metered */
     struct meter meter;
-    int64_t rate;              /* what the running jobs add to the meter in an hour */
+    __int128 rate;             /* what the running jobs add to the meter in an hour */
     struct ration *rations[2]; /* as that of an array; the second for those whom windows bar */
 };
 

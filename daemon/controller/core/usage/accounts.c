@@ -1,6 +1,7 @@
 #include "core/usage/accounts.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -305,6 +306,13 @@ static int64_t priority_since_us(const struct job *job)
     return since_us > job->state.granted_us ? since_us : job->state.granted_us;
 }
 
+/* A request is not limited by the hosts, so a day may hold more than 64 bits. */
+static void add_use(int64_t *sum, int64_t use)
+{
+    if (ckd_add(sum, *sum, use))
+        *sum = NO_LIMIT;
+}
+
 struct charge {
     int64_t from_us, until_us, cost_micro;
     bool is_part; /* charge the day's entry for the job's class, and not the day's total */
@@ -332,8 +340,9 @@ static void add_charge(struct core *core, const struct job *job, struct charge c
         int64_t *use = charge.is_part ? part_get(day, priority_level(class.priority), class.qos)->use
                                       : day->use;
         for (enum resource resource = 0; resource < RESOURCES; resource++)
-            use[resource] +=
-                resource == RESOURCE_COST ? part_micro : use_in(job, resource, end_us - start_us);
+            add_use(&use[resource], resource == RESOURCE_COST
+                                        ? part_micro
+                                        : use_in(job, resource, end_us - start_us));
         day->failures += number == last && charge.is_failure;
         rehash(core, account, day);
     }

@@ -22,7 +22,7 @@ struct meter {
     bool is_soft;            /* usage has reached the threshold for warnings */
     int64_t read_us, due_us; /* when it was read, and when it is to be read again */
     int64_t left, soft_left; /* when it was read; NO_LIMIT: there is no such bound */
-    int64_t rate;            /* the quota's highest since then */
+    __int128 rate;           /* the quota's highest since then */
 };
 
 /* The quota is new, or the clock was set; nothing is known. */
