@@ -20,24 +20,44 @@ static void platform_freep(Wafer__Platform **platform)
     wafer__platform__free_unpacked(*platform, NULL);
 }
 
+static void site_pools(const struct scenario_site *site, struct core_pool ret[static 2])
+{
+    if (site->is_real) {
+        ret[0] = (struct core_pool){ "gpu", "gpu",     site->price_micro,
+                                     "EUR", .gpus = 1, .has_prices = site->prices[RESOURCE_GPUS] };
+        memcpy(ret[0].prices, site->prices, sizeof(site->prices));
+        ret[1] = (struct core_pool){ "cpu", "cpu", site->price_micro / 10, "EUR", .gpus = 0 };
+        return;
+    }
+    ret[site->gpu_first] = (struct core_pool){ "wafer",
+                                               "cs2",
+                                               site->price_micro,
+                                               "EUR",
+                                               0,
+                                               site->mtbf_us,
+                                               .gpus = site->gpus[0],
+                                               .is_slurm = site->is_slurm,
+                                               .is_native = site->is_native,
+                                               .sets_lost_contact = site->is_native,
+                                               .programs_continue = site->is_native };
+    ret[!site->gpu_first] =
+        (struct core_pool){ "gpu", "gpu", 0, "EUR", 3, 1000 * HOUR_US, .gpus = site->gpus[1] };
+}
+
+/* It borrows `pools`. */
+static struct holders_site holders_site_of(const struct scenario_site *site,
+                                           struct core_pool pools[static 2])
+{
+    site_pools(site, pools);
+    return (struct holders_site){ pools, site->pool_count, scenario_rules_of(site), &site->policy };
+}
+
 static struct core *make_core(const struct scenario_site *site)
 {
     static struct url allowed;
-    const struct core_pool pools[] = {
-        { "wafer", "cs2", site->price_micro, "EUR", 0, site->mtbf_us, .gpus = site->gpus[0],
-          .is_slurm = site->is_slurm, .is_native = site->is_native,
-          .sets_lost_contact = site->is_native, .programs_continue = site->is_native },
-        { "gpu", "gpu", 0, "EUR", 3, 1000 * HOUR_US, .gpus = site->gpus[1] }
-    };
-    const struct core_pool other_way[] = { pools[1], pools[0] };
     owned(platform_free) Wafer__Platform *cpu = site->is_real ? cpu_platform_new("EUR") : NULL;
-    struct core_pool real[] = {
-        { "gpu", "gpu", site->price_micro, "EUR", .gpus = 1 },
-        { "cpu", "cpu", site->price_micro / 10, "EUR", .figures = cpu },
-    };
-    const struct core_config config = { .pools = site->is_real     ? real
-                                                 : site->gpu_first ? other_way
-                                                                   : pools,
+    struct core_pool pools[2];
+    const struct core_config config = { .pools = pools,
                                         .pool_count = site->pool_count,
                                         .lease_us = site->lease_us,
                                         .lease_margin_us = 5000000,
@@ -52,8 +72,8 @@ static struct core *make_core(const struct scenario_site *site)
                                         .notify_allow = &allowed,
                                         .notify_allow_count = 1 };
 
-    memcpy(real[0].prices, site->prices, sizeof(site->prices));
-    real[0].has_prices = site->prices[RESOURCE_GPUS];
+    site_pools(site, pools);
+    pools[1].figures = cpu;
     ck_assert_int_eq(url_parse("https://hooks.example.org/teams", &allowed, NULL), 0);
     struct core *core = core_new(&config);
     scenario_set_policy(site, core);
@@ -114,15 +134,16 @@ static void take(struct scenario *scenario)
 {
     uint8_t hash[32], replayed[32];
     struct diag diag = { 0 };
+    struct core_pool pools[2];
+    const struct holders_site site = holders_site_of(&scenario->site, pools);
 
     for (size_t i = 0; i < scenario->records.count; i++) {
         Wafer__Record *record = scenario->records.items[i];
         int r = core_apply(scenario->shadow, record, &diag);
         ck_assert_msg(r == 0, "a record cannot be replayed: %s", diag.text);
         render_record(&scenario->text, record);
-        const char *exceeded = holders_add(&scenario->holders, record, &scenario->site.quotas);
-        ck_assert_msg(!exceeded, "record %llu exceeds the quota of %s",
-                      (unsigned long long)record->sequence, exceeded);
+        const char *wrong = holders_add(&scenario->holders, record, &site);
+        ck_assert_msg(!wrong, "record %llu: %s", (unsigned long long)record->sequence, wrong);
         if (record->job_state && record->job_state->id < 64)
             scenario->epochs[record->job_state->id] = record->job_state->epoch;
         if (record->checkpoint)
@@ -271,6 +292,8 @@ static void on_restart(struct scenario *scenario)
         scenario->site.prices[RESOURCE_GPUS] = (int64_t)value(scenario, "gpu_cents", 0) * 10000;
         scenario->site.prices[RESOURCE_MEMORY] = (int64_t)value(scenario, "gib_cents", 0) * 10000;
     }
+    if (scenario->count)
+        holders_note_new_site(&scenario->holders);
     /* As release 0.7.0 wrote the journal. */
     for (size_t i = 0, is_old = value(scenario, "without_holds", 0);
          is_old && i < scenario->journal.count; i++)
@@ -330,6 +353,8 @@ static void on_restore(struct scenario *scenario)
                                             .checkpoints = checkpoints,
                                             .userdata = scenario };
     struct diag diag = { 0 };
+    struct core_pool pools[2];
+    const struct holders_site site = holders_site_of(&scenario->site, pools);
 
     ck_assert_uint_le(at, scenario->journal.count);
     scenario->journal.count = at;
@@ -339,7 +364,7 @@ static void on_restore(struct scenario *scenario)
     scenario->shadow = make_core(&scenario->site);
     holders_done(&scenario->holders);
     for (size_t i = 0; i < at; i++) {
-        holders_add(&scenario->holders, scenario->journal.items[i], &scenario->site.quotas);
+        holders_add(&scenario->holders, scenario->journal.items[i], &site);
         ck_assert_int_eq(core_apply(scenario->core, scenario->journal.items[i], &diag), 0);
         ck_assert_int_eq(core_apply(scenario->shadow, scenario->journal.items[i], &diag), 0);
     }
@@ -534,4 +559,13 @@ void scenario_check_snapshot(struct scenario *scenario)
     ck_assert_msg(core_load_end(loaded, &diag) == 0, "%s", diag.text);
     core_check(loaded);
     core_free(loaded);
+}
+
+void scenario_check_usage(struct scenario *scenario)
+{
+    struct core_pool pools[2];
+    const struct holders_site site = holders_site_of(&scenario->site, pools);
+    const char *wrong = holders_check_usage(&scenario->holders, &site, scenario->core);
+
+    ck_assert_msg(!wrong, "%s", wrong);
 }

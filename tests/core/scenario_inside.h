@@ -21,6 +21,7 @@ struct scenario_site {
     struct quota_rule quota_items[8];
     struct quota_rules quotas;
     Wafer__Scheduling policy;      /* of the verbs `rule` and `qos`, which replace `quotas` */
+    struct quota_rule *policy_rules; /* its rules */
     int64_t prices[RESOURCES];     /* of the real pool `gpu`, if one of them is set */
     struct recovery_rules recovery;
     uint32_t spares;                       /* of the first pool */
@@ -85,8 +86,11 @@ struct history {
 void history_recall(const struct scenario *scenario, uint64_t id, struct history *ret);
 void history_donep(struct history *history);
 
+struct quota_rules scenario_rules_of(const struct scenario_site *site);
 void scenario_set_policy(const struct scenario_site *site, struct core *core);
 void scenario_clear_policy(struct scenario_site *site);
+/* The core has charged what the records say. */
+void scenario_check_usage(struct scenario *scenario);
 
 /* Hand `input` to the core, and write down all that follows. Each word must have been read. */
 void step(struct scenario *scenario);

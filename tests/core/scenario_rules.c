@@ -130,16 +130,17 @@ static void on_quotas(struct scenario *scenario)
         }
         quotas->count++;
     }
+    holders_note_new_site(&scenario->holders);
     core_set_quotas(scenario->core, quotas);
     core_set_quotas(scenario->shadow, quotas);
     scenario->input.type = INPUT_TIMER;
     step(scenario);
 }
 
-void scenario_set_policy(const struct scenario_site *site, struct core *core)
+static void read_rules(struct scenario_site *site)
 {
     const Wafer__Scheduling *policy = &site->policy;
-    owned(free) struct quota_rule *rules = memory_new(policy->n_quotas * sizeof(*rules) + 1);
+    struct quota_rule *rules = memory_new(policy->n_quotas * sizeof(*rules) + 1);
     struct bind_errors errors = { .items = NULL };
 
     for (size_t i = 0; i < policy->n_quotas; i++) {
@@ -151,8 +152,23 @@ void scenario_set_policy(const struct scenario_site *site, struct core *core)
         rule_keys_read(&rules[i], keys, "EUR", &errors);
         ck_assert_msg(!errors.count, "%s", errors.count ? errors.items[0].text : "");
     }
-    core_set_qos(core, policy);
-    core_set_quotas(core, policy->n_quotas ? &(struct quota_rules){ rules, policy->n_quotas, 7 } : &site->quotas);
+    free(site->policy_rules);
+    site->policy_rules = rules;
+}
+
+struct quota_rules scenario_rules_of(const struct scenario_site *site)
+{
+    return site->policy.n_quotas
+               ? (struct quota_rules){ site->policy_rules, site->policy.n_quotas, 7 }
+               : site->quotas;
+}
+
+void scenario_set_policy(const struct scenario_site *site, struct core *core)
+{
+    const struct quota_rules rules = scenario_rules_of(site);
+
+    core_set_qos(core, &site->policy);
+    core_set_quotas(core, &rules);
 }
 
 static void clear_rules(Wafer__Scheduling *policy)
@@ -165,6 +181,7 @@ static void clear_rules(Wafer__Scheduling *policy)
 void scenario_clear_policy(struct scenario_site *site)
 {
     clear_rules(&site->policy);
+    free(TAKE(site->policy_rules));
     while (site->policy.n_qos)
         wafer__qos__free_unpacked(site->policy.qos[--site->policy.n_qos], NULL);
     free(TAKE(site->policy.qos));
@@ -195,6 +212,8 @@ static void on_policy(struct scenario *scenario, const char *verb)
         MESSAGE_APPEND(policy, qos, (Wafer__Qos *)message);
     else
         MESSAGE_APPEND(policy, quotas, (Wafer__QuotaRule *)message);
+    read_rules(&scenario->site);
+    holders_note_new_site(&scenario->holders);
     scenario_set_policy(&scenario->site, scenario->core);
     scenario_set_policy(&scenario->site, scenario->shadow);
     scenario->input.type = INPUT_TIMER;

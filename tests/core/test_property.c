@@ -123,8 +123,11 @@ static const char *const lines[] = {
     "restart site=CANCELLED",
 };
 
+static uint64_t last_job; /* for $A */
+
 static void fill_in(struct buffer *line, const char *pattern, struct random *random)
 {
+    static const char *const qos[] = { "long", "premium", "low" };
     static const char *const callers[] = { "1000", "1000", "1001", "10" };
 
     for (; *pattern; pattern++) {
@@ -134,6 +137,13 @@ static void fill_in(struct buffer *line, const char *pattern, struct random *ran
         }
         switch (*++pattern) {
         case 'J': buffer_format(line, "%u", 1 + (unsigned)random_below(random, 5)); break;
+        case 'A':
+            buffer_format(
+                line, "%u",
+                (unsigned)(last_job - random_below(random, last_job < 8 ? last_job + 1 : 8)) ?: 1);
+            break;
+        case 'P': buffer_append_text(line, random_below(random, 2) ? "nlp" : "vision"); break;
+        case 'Q': buffer_append_text(line, qos[random_below(random, ELEMENTS(qos))]); break;
         case 'E':
             if (random_below(random, 4))
                 buffer_append_text(line, "now");
@@ -177,12 +187,125 @@ START_TEST(any_inputs_in_any_order_leave_a_state_that_their_records_restore)
 }
 END_TEST
 
+/* $Q: a QOS; $P: a project; $A: one of the last jobs */
+static const char *const limited_lines[] = {
+    "submit uid=$U project=$P limit=$Sm program.cpus_per_task=$N program.memory=$SG",
+    "submit uid=$U project=$P limit=$Sm program.cpus_per_task=$N qos=$Q",
+    "submit uid=$U limit=$Sm program.memory=$SG priority=p$N",
+    "submit uid=$U limit=$Sm program.memory=$SG array=1-$N",
+    "submit uid=$U project=$P limit=$Sm systems.count=$N program.memory=$NG",
+    "submit uid=$U project=$P limit=$Sm program.gpu_fraction=0.$N5 program.memory=$SG",
+    "submit uid=$U limit=$Sm program.gpu_fraction=0.$N5 qos=$Q array=1-$N",
+    "submit uid=$U project=$P limit=$Sm queue=cpu program.cpus_per_task=$N program.memory=$NG",
+    "submit uid=$U project=$P",
+    "update job=$A uid=$U qos=$Q",
+    "update job=$A uid=10 qos=$Q",
+    "update job=$A uid=10 priority=p$N",
+    "update job=$A uid=10 limit=$Sm",
+    "update job=$A uid=10 limit=$Nh",
+    "update job=$A uid=10 systems.count=$N",
+    "update job=$A uid=$U project=$P",
+    "resume job=$A uid=10 systems=$N",
+    "hold job=$A uid=10",
+    "release job=$A uid=10",
+    "requeue job=$A uid=10",
+    "cancel job=$A uid=10",
+    "explain job=$A uid=10",
+    "started job=$A epoch=now",
+    "started job=$A epoch=now",
+    "ended job=$A epoch=now",
+    "ended job=$A epoch=now",
+    "ended job=$A epoch=now cause=PREEMPTED",
+    "up spool=s cpus=$S gib=$S0 systems=gpu:g1,gpu:g2,gpu:g3,gpu:g4,cpu:c1,cpu:c2",
+    "restart lease=1000000",
+    "timer",
+};
+
+static void add_amount(struct buffer *line, struct random *random, enum measure measure)
+{
+    enum resource resource =
+        (enum resource)random_below(random, RESOURCES - (measure == MEASURE_EACH));
+    bool is_large = resource == RESOURCE_MEMORY || resource == RESOURCE_COST;
+    unsigned amount = 1 + (unsigned)random_below(random, measure >= MEASURE_ACTIVE ? 8 : 3);
+
+    buffer_format(line, ", %s: {%s: %u%s%s}", measure_key(measure), resource_key(resource),
+                  amount * (is_large                    ? 40
+                            : resource == RESOURCE_CPUS ? 2
+                                                        : 1),
+                  resource == RESOURCE_COST ? " EUR"
+                  : is_large                ? "G"
+                                            : "",
+                  measure == MEASURE_USED ? ", per: month" : "");
+}
+
+/* Replace the rules. The scopes all differ, as they must in a file. */
+static void draw_rules(struct scenario *scenario, struct random *random, uint64_t now_s)
+{
+    static const char *const scopes[] = {
+        "every: user",
+        "every: project",
+        "queue: gpu, default: {qos: [$Q, normal], memory: $NG}",
+        "every: user, only: {qos: [$Q]}",
+        "every: project, only: {priorities: [p$N]}",
+        "every: queue, only: {projects: [$P]}",
+        "uid: 1001, only: {pools: [gpu]}, default: {priority: p$N}",
+    };
+
+    for (size_t i = 0; i <= ELEMENTS(scopes); i++) {
+        owned(buffer_done) struct buffer line = { 0 };
+        unsigned first = (unsigned)random_below(random, MEASURES - 1);
+        buffer_format(&line, "%llus rule %s", (unsigned long long)now_s, i ? "{" : "none");
+        fill_in(&line, i ? scopes[i - 1] : "", random);
+        for (unsigned n = 0, count = i ? (unsigned)random_below(random, 3) : 0; n < count; n++)
+            add_amount(&line, random, (enum measure)(1 + (first + 3 * n) % (MEASURES - 1)));
+        buffer_append_text(&line, i ? "}" : "");
+        owned(free) char *text = buffer_text(&line);
+        scenario_run(scenario, text);
+    }
+}
+
+/* scenario_run() checks each record against the limits. */
+START_TEST(programs_stay_within_any_limits_and_are_charged_for_their_requests)
+{
+    static const char *const site[] = {
+        "0s restart real=1 lease=1000000 gpu_cents=3200 gib_cents=100",
+        "0s rules backfill=easy by=p1 of=p3",
+        "0s up spool=s cpus=16 gib=200 systems=gpu:g1,gpu:g2,gpu:g3,gpu:g4,cpu:c1,cpu:c2",
+        "0s qos {name: normal, priority: p2}",
+        "0s qos {name: long, priority: p2, factor: 1.5}",
+        "0s qos {name: premium, priority: p1, factor: 2}",
+        "0s qos {name: low, priority: p3, factor: 0}",
+    };
+    struct scenario *scenario = scenario_new();
+    struct random random;
+    uint64_t now_s = 1;
+
+    random_init(&random, (uint64_t)_i);
+    for (size_t i = 0; i < ELEMENTS(site); i++)
+        scenario_run(scenario, site[i]);
+    for (int i = 0; i < LINES / 2 && (last_job = core_next_job(scenario->core) - 1) < 60; i++) {
+        owned(buffer_done) struct buffer line = { 0 };
+        if (i % 120 == 0)
+            draw_rules(scenario, &random, now_s);
+        now_s += random_below(&random, 90);
+        buffer_format(&line, "%llus ", (unsigned long long)now_s);
+        fill_in(&line, limited_lines[random_below(&random, ELEMENTS(limited_lines))], &random);
+        owned(free) char *text = buffer_text(&line);
+        scenario_run(scenario, text);
+        if (i % 20 == 19)
+            scenario_check_usage(scenario);
+    }
+    scenario_check_snapshot(scenario);
+    scenario_free(scenario);
+}
+END_TEST
+
 /* What somebody sends who may be anybody, on any link. */
 static void send_nonsense(struct scenario *scenario, struct random *random)
 {
     static const uid_t callers[] = { 1000, 1001, 10 };
     const struct records *journal = scenario_records(scenario);
-    uint64_t last_job = core_next_job(scenario->core) - 1;
+    uint64_t newest = core_next_job(scenario->core) - 1;
     struct input *input = &scenario->input;
     size_t from = journal->count - 1;
 
@@ -191,14 +314,14 @@ static void send_nonsense(struct scenario *scenario, struct random *random)
     while (from > 0 && !journal->items[from]->has_spec)
         from--;
     if (!journal->items[from]->has_spec || random_below(random, 4) == 0) {
-        Wafer__ToController *message = nonsense_report(random, last_job);
+        Wafer__ToController *message = nonsense_report(random, newest);
         input->type = INPUT_AGENT;
         input->agent = (typeof(input->agent)){ 1 + random_below(random, 3), message };
         step(scenario);
         wafer__to_controller__free_unpacked(message, NULL);
         return;
     }
-    Wafer__Request *request = nonsense_request(random, &journal->items[from]->spec, last_job);
+    Wafer__Request *request = nonsense_request(random, &journal->items[from]->spec, newest);
     input->type = INPUT_REQUEST;
     input->request = (typeof(input->request)){
         .client = 1,
@@ -301,13 +424,17 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("property");
+    TCase *limits = tcase_create("limits");
     TCase *tcase = tcase_create("property");
 
     tcase_add_loop_test(tcase, any_inputs_in_any_order_leave_a_state_that_their_records_restore, 0,
                         tap_rounds(SEEDS));
     tcase_add_loop_test(tcase, any_message_of_the_protocol_leaves_such_a_state_too, 0,
                         tap_rounds(SEEDS / 2));
+    tcase_add_loop_test(limits, programs_stay_within_any_limits_and_are_charged_for_their_requests,
+                        0, tap_rounds(SEEDS));
     tcase_add_test(tcase, a_job_that_goes_wrong_for_ever_does_not_grow);
     suite_add_tcase(suite, tcase);
+    suite_add_tcase(suite, limits);
     return tap_run(suite);
 }

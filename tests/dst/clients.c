@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "catalog.h"
+#include "drawn_limits.h"
 #include "engine/report/effects.h"
 #include "model/job/job.h"
 #include "teams.h"
@@ -80,6 +81,20 @@ static void begin(struct world *world, unsigned number, Wafer__Request *request)
 static uint64_t some_job(struct world *world)
 {
     return 1 + world_below(world, world->controller.ledger.last_job + 1);
+}
+
+/* One that the user may change, and rather a running one; or the other. */
+static uint64_t some_active_job(struct world *world, uid_t uid, uint64_t other)
+{
+    for (int tries = 0; tries < 8; tries++) {
+        const struct ledger_job *job = ledger_job(&world->controller.ledger, some_job(world));
+        if (!job || job->ended || (uid && job->state->uid != uid))
+            continue;
+        other = job->id;
+        if (job->state->n_systems)
+            break;
+    }
+    return other;
 }
 
 /* One that is about to start from a checkpoint which is not its newest; or the other. */
@@ -162,6 +177,16 @@ static void make_resume(struct world *world, Wafer__Request *request, uint64_t i
         resume->key = text_format("k%llu", (unsigned long long)world->next_key++);
 }
 
+static void make_move(struct world *world, Wafer__Request *request, uint64_t id)
+{
+    Wafer__ResumeRequest *resume = BODY(request, RESUME, resume, Wafer__ResumeRequest);
+
+    resume->target = target(id);
+    resume->pool = text_copy(world_one_in(world, 2) ? "gpu" : "wafer");
+    if (world_one_in(world, 4))
+        SET_FIELD(resume, systems, (uint32_t)world_between(world, 1, 3));
+}
+
 static void make_drain(struct world *world, Wafer__Request *request)
 {
     Wafer__SystemDrainRequest *drain =
@@ -219,14 +244,17 @@ static void make_update(struct world *world, Wafer__Request *request, uint64_t j
 
     update->target = target(job);
     update->set = memory_new(sizeof(*update->set));
-    switch (world_below(world, 3)) {
+    switch (world_below(world, drawn_limits_apply(world) ? 6 : 3)) {
     case 0:
         update->set[0] = text_format("priority=p%u", 1 + (unsigned)world_below(world, 3));
         break;
     case 1:
         update->set[0] = text_format("systems.count=%u", 1 + (unsigned)world_below(world, 2));
         break;
-    default: update->set[0] = text_format("limit=%llds", (long long)world_while(world, 1, 30));
+    case 2:
+        update->set[0] = text_format("limit=%llds", (long long)world_while(world, 1, 30));
+        break;
+    default: update->set[0] = drawn_assignment(world);
     }
     update->n_set = 1;
 }
@@ -264,6 +292,11 @@ static Wafer__Request *make(struct world *world, uid_t uid)
 
     if (uid == 0 && catalog_is_used(world) && world_one_in(world, 2)) {
         catalog_make_request(world, request);
+        return request;
+    }
+    if (drawn_limits_apply(world) && world_one_in(world, 3)) {
+        job = some_active_job(world, uid, job);
+        (world_one_in(world, 3) ? make_move : make_update)(world, request, job);
         return request;
     }
     switch (world_below(world, 27)) {

@@ -52,67 +52,24 @@ void controller_note(struct world *world, struct ledger *ledger, const Wafer__Re
         world_fail(world, "record %llu: %s", (unsigned long long)record->sequence, wrong);
 }
 
-/* I22: after a submission no more of its user's jobs wait than the quota says, and after a grant he
- * has no more systems. */
-static void check_quota(struct world *world, const struct ledger *ledger,
-                        const Wafer__Record *record)
+const char *controller_note_holders(struct world *world, const Wafer__Record *record)
 {
-    const struct quota_rules quotas = site_quotas(world);
-    uint32_t uid = record->job_state->uid;
-    unsigned pending = 0;
-    int64_t systems = 0;
-    size_t cursor = 0;
+    struct core_pool pools[2];
+    const struct holders_site site = site_for_holders(world, pools);
 
-    if (!quotas.count)
-        return;
-    for (struct ledger_job *job; (job = map_next(&ledger->jobs, &cursor));) {
-        if (job->state->uid != uid || job->unsure)
-            continue;
-        pending += job->state->state == WAFER__JOB__STATE__PENDING ||
-                   job->state->state == WAFER__JOB__STATE__HELD;
-        systems += job->state->used && job->state->used->has_held_us ? 0 : (int64_t)job->state->n_systems;
-    }
-    const struct quota_rule *rule = quotas.items;
-    if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED && pending > MOST_OF(rule, WAITING, JOBS))
-        world_fail(world, "of user %u %u jobs wait, of at most %ld", uid, pending, MOST_OF(rule, WAITING, JOBS));
-    if (record->kind == WAFER__RECORD_KIND__JOB_GRANTED && systems > MOST_OF(rule, HELD, SYSTEMS))
-        world_fail(world, "user %u has %llu systems, of at most %ld", uid,
-                   (unsigned long long)systems, MOST_OF(rule, HELD, SYSTEMS));
+    return holders_add(&world->controller.holders, record, &site);
 }
 
-/* Whether the job holds systems, and the rule selects it. */
-static bool runs_under(const struct quota_rule *rule, const struct ledger_job *job)
+/* I39 */
+void controller_check_usage(struct world *world)
 {
-    const struct quota_only *only = &rule->only;
+    struct controller *controller = &world->controller;
+    struct core_pool pools[2];
+    const struct holders_site site = site_for_holders(world, pools);
+    const char *wrong = holders_check_usage(&controller->holders, &site, controller->core);
 
-    if (job->unsure || !job->state->n_systems || (job->state->used && job->state->used->has_held_us))
-        return false;
-    uint32_t level = job->terms->priority ? job->terms->priority->value / 100 : 2;
-    return (!only->levels || only->levels >> level & 1) &&
-           (!only->pools.count || strcmp(only->pools.items[0], job->pool) == 0);
-}
-
-/* I22: after a grant or an update, the running jobs exceed no selective quota of that job. */
-static void check_selective_quotas(struct world *world, const struct ledger *ledger,
-                                   const struct ledger_job *job)
-{
-    const struct quota_rules quotas = site_quotas(world);
-
-    for (size_t i = 1; i < quotas.count; i++) {
-        const struct quota_rule *rule = &quotas.items[i];
-        size_t jobs = 0, systems = 0, cursor = 0;
-        if (!runs_under(rule, job))
-            continue;
-        for (struct ledger_job *other; (other = map_next(&ledger->jobs, &cursor));)
-            if (runs_under(rule, other) && (rule->kind == QUOTA_USER ? other->state->uid == job->state->uid
-                                                                     : strcmp(other->pool, job->pool) == 0)) {
-                jobs++;
-                systems += other->state->n_systems;
-            }
-        if ((int64_t)jobs > MOST_OF(rule, HELD, JOBS) || (int64_t)systems > MOST_OF(rule, HELD, SYSTEMS))
-            world_fail(world, "%zu jobs with %zu systems run under quotas[%zu], of at most %ld and %ld",
-                       jobs, systems, i, MOST_OF(rule, HELD, JOBS), MOST_OF(rule, HELD, SYSTEMS));
-    }
+    if (wrong)
+        world_fail(world, "%s", wrong);
 }
 
 /* I23: where its class may be, and nowhere else. */
@@ -166,14 +123,11 @@ static void append(struct world *world, const Wafer__Record *record)
     controller_note(world, &controller->ledger, read);
     if (read->checkpoint && read->checkpoint->state == WAFER__CHECKPOINT__STATE__CORRUPT)
         check_corrupt(world, read->checkpoint);
-    if (read->kind == WAFER__RECORD_KIND__JOB_SUBMITTED)
-        check_quota(world, &controller->ledger, read);
-    if (read->kind == WAFER__RECORD_KIND__JOB_GRANTED || read->kind == WAFER__RECORD_KIND__JOB_UPDATED)
-        check_selective_quotas(world, &controller->ledger, ledger_job(&controller->ledger, read->job_state->id));
-    if (read->kind == WAFER__RECORD_KIND__JOB_GRANTED) {
-        check_quota(world, &controller->ledger, read);
+    const char *wrong = controller_note_holders(world, read); /* I39 */
+    if (wrong)
+        world_fail(world, "record %llu: %s", (unsigned long long)read->sequence, wrong);
+    if (read->kind == WAFER__RECORD_KIND__JOB_GRANTED)
         check_class(world, ledger_job(&controller->ledger, read->job_state->id));
-    }
 }
 
 static void sync_begin(struct world *world)
@@ -335,8 +289,10 @@ void controller_follow(struct world *world, struct records *records, struct effe
         watch_check(world, records, effects);
     if (controller->count && (records->count || world->steps % ALL_EVERY == 0))
         check_touched(world, records);
-    if (world->steps % ALL_EVERY == 0)
+    if (world->steps % ALL_EVERY == 0) {
         check_vault(world);
+        controller_check_usage(world);
+    }
     if (!records->count && !effects->count)
         return;
     ARRAY_RESERVE(controller->elements, controller->element_count, controller->element_capacity);
@@ -698,6 +654,7 @@ void controller_done(struct world *world)
     arena_clear(&controller->records);
     ledger_done(&controller->ledger);
     ledger_done(&controller->history);
+    holders_done(&controller->holders);
     core_free(controller->core);
     core_free(controller->shadow);
 }

@@ -10,6 +10,8 @@
 struct core *site_core(const struct world *world);
 /* Those of now: some are lifted once all is well. */
 struct quota_rules site_quotas(const struct world *world);
+/* The pools and rules of now. It borrows `pools`. */
+struct holders_site site_for_holders(const struct world *world, struct core_pool pools[static 2]);
 /* Of data that its second pool takes, as bits; 0: all. */
 unsigned site_gpu_classes(const struct world *world);
 void site_set_rules(const struct world *world, struct core *core);
@@ -19,6 +21,9 @@ void site_set_rules(const struct world *world, struct core *core);
 void controller_check_hash(struct world *world, const struct core *core, const uint64_t *wanted,
                            const char *what);
 void controller_note(struct world *world, struct ledger *ledger, const Wafer__Record *record);
+/* Tell `holders` of a record. Returns NULL, or the rule that it breaks. */
+const char *controller_note_holders(struct world *world, const Wafer__Record *record);
+void controller_check_usage(struct world *world);
 /* So many records are durable from now on. */
 void controller_keep(struct world *world, size_t count);
 /* Write down, check and carry out what a step gave. */

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "drawn_limits.h"
 #include "help.h"
 #include "shrink.h"
 #include "teams.h"
@@ -124,7 +125,16 @@ static bool run_all(uint64_t *seed)
                 teams_unaccepted_request());
         return false;
     }
-    if (!asked.world.has_fallbacks || asked.last - asked.first + 1 < 4ULL * ENOUGH_WORLDS)
+    if (asked.world.has_teams || asked.last - asked.first + 1 < 4ULL * ENOUGH_WORLDS)
+        return true;
+    struct limit idle;
+    bool is_usual_run = asked.first == 1 && !asked.world.has_fallbacks;
+    if (is_usual_run && drawn_find_idle(&idle)) {
+        fprintf(stderr, "no limit on %s.%s has stopped a job, so that limit was not tested\n",
+                measure_key(idle.measure), resource_key(idle.resource));
+        return false;
+    }
+    if (!asked.world.has_fallbacks)
         return true;
     fprintf(stderr, "%lu crashes of the controller met a running job with a second place\n",
             sums.recalled_crashes);

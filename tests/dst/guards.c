@@ -3,15 +3,18 @@
 
 #include <string.h>
 
-#include "core/cluster/host_identity.h"
 #include "core/attempt/attempts.h"
-#include "core/job/dependencies.h"
 #include "core/checkpoint/retention.h"
+#include "core/cluster/host_identity.h"
+#include "core/job/dependencies.h"
 #include "core/placement/promises.h"
 #include "core/placement/schedule.h"
+#include "core/request/request.h"
+#include "core/usage/quota_moves.h"
 #include "core/usage/quotas.h"
-#include "engine/report/metrics.h"
+#include "drawn_limits.h"
 #include "engine/modelled/training.h"
+#include "engine/report/metrics.h"
 #include "model/calendar.h"
 #include "policy/data_rules.h"
 
@@ -62,12 +65,32 @@ const struct guard_entry guards[GUARDS] = {
     [GUARD_APPROVAL] = { .name = "approval", .says = "a job waits for its approval" },
     [GUARD_IDENTITY] = { .name = "identity",
                          .says = "only the same spool or a new boot proves that an attempt ended" },
-    [GUARD_BORDER] = { .name = "border", .says = "an active job takes no checkpoint across a border", .needs_teams = true },
-    [GUARD_ENTRY] = { .name = "entry", .says = "a changed job meets the quotas that it enters", .needs_teams = true },
-    [GUARD_REPLICAS] = { .name = "replicas", .says = "added replicas count against the quotas", .needs_teams = true },
-    [GUARD_LEAVER] = { .name = "leaver", .says = "a former member's job on a dataset is stopped", .needs_teams = true },
-    [GUARD_MORE] = { .name = "more", .says = "a former member cannot ask for more", .needs_teams = true },
-    [GUARD_READ] = { .name = "read", .says = "the first use of a checkpoint needs read", .needs_teams = true },
+    [GUARD_BORDER] = { .name = "border",
+                       .says = "an active job takes no checkpoint across a border",
+                       .needs_teams = true },
+    [GUARD_ENTRY] = { .name = "entry",
+                      .says = "a changed job meets the quotas that it enters",
+                      .needs_teams = true },
+    [GUARD_REPLICAS] = { .name = "replicas",
+                         .says = "added replicas count against the quotas",
+                         .needs_teams = true },
+    [GUARD_LEAVER] = { .name = "leaver",
+                       .says = "a former member's job on a dataset is stopped",
+                       .needs_teams = true },
+    [GUARD_MORE] = { .name = "more",
+                     .says = "a former member cannot ask for more",
+                     .needs_teams = true },
+    [GUARD_READ] = { .name = "read",
+                     .says = "the first use of a checkpoint needs read",
+                     .needs_teams = true },
+    [GUARD_DEMAND] = { .name = "demand", .says = "an attempt counts the memory that it requests" },
+    [GUARD_SINGLE] = { .name = "single", .says = "a job beyond a limit on one job is rejected" },
+    [GUARD_BACKLOG] = { .name = "backlog",
+                        .says = "a changed job meets the limits on waiting and active jobs" },
+    [GUARD_ROOM] = { .name = "room",
+                     .says = "a running job gets new terms only if its quotas have room" },
+    [GUARD_CLASS] = { .name = "class", .says = "a moved job gets the defaults of its new pool" },
+    [GUARD_CHARGE] = { .name = "charge", .says = "usage is charged to the job's priority and QOS" },
     [GUARD_CURSOR] = { .name = "cursor", .says = "the data position is restored with the weights" },
     [GUARD_METRICS] = { .name = "metrics",
                         .says = "metrics from earlier attempts are carried over",
@@ -247,6 +270,12 @@ GUARDED(bool, job_lacks_approval, const struct core *core, const struct job *job
 /* The guard that a violation belongs to, or GUARDS. */
 static enum guard guard_of(const struct proposal *proposal, const struct violation *violation)
 {
+    const struct limit *limit = violation->rule == RULE_QUOTA ? violation->limit : NULL;
+
+    if (limit && gone == GUARD_SINGLE && limit_is_on_one_job(limit))
+        return gone;
+    if (limit && gone == GUARD_BACKLOG && limit->measure >= MEASURE_ACTIVE && proposal->job)
+        return gone;
     if (!proposal->job)
         return proposal->counts_replicas && !proposal->enters_project ? GUARD_REPLICAS : GUARDS;
     if (violation->rule == RULE_OWN_BORDER || violation->rule == RULE_PARENT_BORDER)
@@ -269,6 +298,50 @@ GUARDED(struct violations, violations_find, const struct core *core, const struc
             found.items[kept++] = found.items[i];
     found.count = kept;
     return found;
+}
+
+GUARDED(void, demand_grant, const struct core *core, const struct job *job,
+        const struct system *first, uint32_t count, Wafer__UsedState *used)
+{
+    __real_demand_grant(core, job, first, count, used);
+    if (gone == GUARD_DEMAND)
+        used->has_memory_mib = used->memory_mib = 0;
+}
+
+GUARDED(char *, quotas_change_refusal, const struct core *core, const struct running_change *change)
+{
+    return gone == GUARD_ROOM ? NULL : __real_quotas_change_refusal(core, change);
+}
+
+GUARDED(Wafer__JobClass *, job_class_state, const struct core *core, const Wafer__JobState *next,
+        struct spec *spec)
+{
+    const struct job *job = core_job(core, next->id);
+
+    if (gone == GUARD_CLASS && job && job->spec == spec && job->state.job_class)
+        return MESSAGE_COPY(job->state.job_class);
+    return __real_job_class_state(core, next, spec);
+}
+
+GUARDED(void, account_complete, const struct core *core, Wafer__Record *record)
+{
+    if (gone != GUARD_CHARGE)
+        __real_account_complete(core, record);
+}
+
+/* These two only note which limits take effect. */
+GUARDED(void, quota_park, struct quota *quota, struct job *job)
+{
+    drawn_note_binding(quota->limit);
+    __real_quota_park(quota, job);
+}
+
+GUARDED(void, refuse_violation, struct request *request, const struct proposal *proposal,
+        const struct violation *violation)
+{
+    if (violation->rule == RULE_QUOTA && !limit_delays(violation->limit))
+        drawn_note_binding(violation->limit);
+    __real_refuse_violation(request, proposal, violation);
 }
 
 GUARDED(bool, host_identity_refuses, struct core *core, const Wafer__Report *report)

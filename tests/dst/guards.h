@@ -46,6 +46,12 @@ enum guard {
     GUARD_LEAVER,
     GUARD_MORE,
     GUARD_READ,
+    GUARD_DEMAND,
+    GUARD_SINGLE,
+    GUARD_BACKLOG,
+    GUARD_ROOM,
+    GUARD_CLASS,
+    GUARD_CHARGE,
     /* of the engine */
     GUARD_CURSOR,
     GUARD_METRICS,

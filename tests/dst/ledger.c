@@ -288,6 +288,8 @@ static void work_out_skipped(struct ledger_job *job, const Wafer__JobState *stat
 
 static uint32_t priority_of(const struct ledger_job *job)
 {
+    if (job->state->job_class)
+        return job->state->job_class->priority;
     return job->terms->priority ? job->terms->priority->value : PRIORITY_DEFAULT;
 }
 

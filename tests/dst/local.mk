@@ -5,6 +5,7 @@ tests_dst_dst_SOURCES = \
   tests/dst/clients.c \
   tests/dst/controller.c tests/dst/controller.h \
   tests/dst/disk.c tests/dst/disk.h \
+  tests/dst/drawn_limits.c tests/dst/drawn_limits.h \
   tests/dst/dst.c \
   tests/dst/facts.c \
   tests/dst/faults.c \
@@ -36,6 +37,7 @@ dist_check_SCRIPTS += tests/dst/test_dst.sh
 tests_dst_guarded = \
   _ck_assert_failed \
   _mark_point \
+  account_complete \
   attempt_send_start \
   attempt_send_stop \
   calendar_overlap \
@@ -49,14 +51,19 @@ tests_dst_guarded = \
   core_recover \
   core_set_quotas \
   deliveries_recover \
+  demand_grant \
   dependency_open \
   effect_checkpoint \
+  job_class_state \
   job_lacks_approval host_identity_refuses \
   meters_enforce \
   metrics_load \
   overtake_one \
   promises_broken_by \
+  quota_park \
+  quotas_change_refusal \
   quotas_limit \
+  refuse_violation \
   retention_decide \
   schedule_count \
   training_load \

@@ -131,6 +131,20 @@ static void retell(struct world *world, struct ledger *ledger)
     }
 }
 
+/* The rules may have been others when the records were written. */
+static void retell_holders(struct world *world)
+{
+    struct controller *controller = &world->controller;
+
+    holders_done(&controller->holders);
+    for (size_t i = 0; i < controller->count; i++) {
+        const struct entry *entry = &controller->journal[i];
+        controller_note_holders(world, entry->record);
+        if (entry->damaged)
+            holders_skip(&controller->holders, entry->job);
+    }
+}
+
 static bool is_isolated_after(struct world *world, size_t at)
 {
     const struct controller *controller = &world->controller;
@@ -207,8 +221,10 @@ void controller_start(struct world *world)
     size_t changed = rot(world), count = controller->count;
     replay(world, controller->core, changed);
     replay(world, controller->shadow, count);
-    if (changed < count || controller->lost)
+    if (changed < count || controller->lost) {
         retell(world, &controller->ledger);
+        retell_holders(world);
+    }
     if (changed < count)
         retell(world, &controller->history);
     controller->lost = false;
@@ -224,6 +240,7 @@ void controller_start(struct world *world)
     controller_follow(world, &records, &effects);
     controller_clock(world);
     isolate(world, count);
+    controller_check_usage(world);
     clients_check(world);
 }
 

@@ -4,7 +4,6 @@
 
 #include "base/minmax.h"
 #include "core/fallback/recall.h"
-#include "rule_macros.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,6 +22,7 @@
 #include "core/placement/schedule_inside.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
+#include "core/usage/quota_moves.h"
 
 static void fail(struct audit *audit, char *text)
 {
@@ -34,7 +34,7 @@ static void fail(struct audit *audit, char *text)
 
 static uint32_t priority_of(const struct job *job)
 {
-    return job->spec->terms.priority;
+    return job_priority(job);
 }
 
 static bool is_stopping(const struct job *job)
@@ -42,21 +42,47 @@ static bool is_stopping(const struct job *job)
     return job->state.state == WAFER__JOB__STATE__STOPPING;
 }
 
-static bool has_spent_budget(const struct audit *audit, uid_t uid)
+/* Whether the rule is for the job's user, project or queue, and selects the job. */
+static bool is_selected(const struct quota_rule *rule, const struct job *job)
+{
+    const struct account *account = job->account;
+
+    return (rule->every || strcmp(rule->name, account->pool) == 0) &&
+           (rule->kind != QUOTA_PROJECT || *account->project) &&
+           quota_only_selects(&rule->only, account->pool, account->project, job_quotas(job)->class);
+}
+
+static bool is_counted(const struct limit *limit, const struct job *job)
+{
+    return limit->resource != RESOURCE_GPUS || job_quotas(job)->pool->gpus;
+}
+
+/* Whether a limit on past usage is reached. A running job must also be adding to it. */
+static bool has_spent_budget(const struct audit *audit, const struct job *job)
 {
     const struct core *core = audit->core;
-    const struct quota_rules quotas = audit->quotas;
-    const struct account_filter filter = { .of_user = true, .uid = uid };
 
-    if (!quotas.count || MOST_OF(quotas.items, USED, COST) == NO_LIMIT)
-        return false;
-    const struct limit hours = LIMIT_OF(quotas.items, USED, SYSTEMS),
-                       cost = LIMIT_OF(quotas.items, USED, COST);
-    int64_t tomorrow_us = core->now_us + DAY_US;
-    return accounts_sum(core, &filter, tomorrow_us - hours.period.days * DAY_US).system_us >=
-               hours.most ||
-           accounts_sum(core, &filter, tomorrow_us - cost.period.days * DAY_US).cost_micro >=
-               cost.most;
+    for (const struct quota_rule *rule = audit->quotas.items;
+         rule < audit->quotas.items + audit->quotas.count; rule++)
+        rule_foreach_limit(rule, limit)
+        {
+            if (limit->measure != MEASURE_USED || !is_selected(rule, job) ||
+                !is_counted(limit, job) ||
+                (job_holds_systems(job) &&
+                 !demand_of_job(job, job->entry.systems).of[limit->resource]))
+                continue;
+            const struct account_filter filter = {
+                .of_user = rule->kind == QUOTA_USER,
+                .uid = job->state.uid,
+                .project = rule->kind == QUOTA_PROJECT ? job->account->project : NULL,
+                .pool = rule->kind == QUOTA_QUEUE ? job->account->pool : NULL,
+                .only = &rule->only,
+            };
+            int64_t since_us = core->now_us + DAY_US - limit->period.days * DAY_US;
+            if (accounts_use(core, &filter, limit->resource, since_us) >= limit->most)
+                return true;
+        }
+    return false;
 }
 
 /* ---- I29, I30 ---- */
@@ -72,7 +98,7 @@ static bool is_eligible(const struct audit *audit, const struct job *job)
     return !pool->stopped && !schedule_bar(core, job, pool) &&
            (schedule_systems_for(core, job) <= schedule_widest(core, pool).expected ||
             schedule_shrinks_us(core, job) < INT64_MAX) &&
-           !has_spent_budget(audit, job->state.uid);
+           !has_spent_budget(audit, job);
 }
 
 /* Whether `job` is entitled to what `holder` holds or claims. `holder` may be NULL. */
@@ -108,18 +134,16 @@ static bool has_systems(const struct core *core, const struct job *job, int64_t 
     return false;
 }
 
-static bool is_selected(const struct quota_rule *rule, const struct job *job)
-{
-    return quota_only_selects(&rule->only, job->account->pool, job->account->project,
-                              job_quotas(job)->class);
-}
-
-/* Whether both jobs count in the same quota of this rule for every user or queue. */
+/* Whether both jobs count in the same quota of this rule. */
 static bool share_quota(const struct quota_rule *rule, const struct job *a, const struct job *b)
 {
-    return is_selected(rule, a) && is_selected(rule, b) &&
-           (rule->kind == QUOTA_USER ? a->state.uid == b->state.uid
-                                     : strcmp(a->account->pool, b->account->pool) == 0);
+    const struct account *one = a->account, *other = b->account;
+
+    return rule->limit_count && limit_delays(rule->limits) && is_selected(rule, a) &&
+           is_selected(rule, b) &&
+           (rule->kind == QUOTA_USER      ? one->uid == other->uid
+            : rule->kind == QUOTA_PROJECT ? strcmp(one->project, other->project) == 0
+                                          : strcmp(one->pool, other->pool) == 0);
 }
 
 static bool share_any_quota(const struct audit *audit, const struct job *a, const struct job *b)
@@ -130,24 +154,33 @@ static bool share_any_quota(const struct audit *audit, const struct job *a, cons
     return false;
 }
 
+static __int128 need_of(const struct limit *limit, const struct job *job, uint32_t systems)
+{
+    const struct demand demand = demand_of_job(job, systems);
+
+    return demand_amount(&demand, limit, job_quota_limit_us(job));
+}
+
+static bool has_room(const struct core *core, const struct quota_rule *rule,
+                     const struct limit *limit, const struct job *job)
+{
+    __int128 need = need_of(limit, job, schedule_systems_for(core, job));
+    size_t cursor = 0;
+
+    for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
+        if ((other->has_claim || job_holds_systems(other)) && share_quota(rule, job, other) &&
+            !yields(core, other, job))
+            need += need_of(limit, other, other->entry.systems);
+    return need <= limit->most;
+}
+
 static bool has_quota(const struct audit *audit, const struct job *job)
 {
-    const struct core *core = audit->core;
-
-    for (size_t i = 0; i < audit->quotas.count; i++) {
-        const struct quota_rule *rule = &audit->quotas.items[i];
-        uint32_t systems = schedule_systems_for(core, job), jobs = 1;
-        size_t cursor = 0;
-        for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
-            if (share_quota(rule, job, other) && (other->has_claim || job_holds_systems(other)) &&
-                !yields(core, other, job)) {
-                systems += other->entry.systems;
-                jobs++;
-            }
-        if (is_selected(rule, job) &&
-            (systems > MOST_OF(rule, HELD, SYSTEMS) || jobs > MOST_OF(rule, HELD, JOBS)))
-            return false;
-    }
+    for (const struct quota_rule *rule = audit->quotas.items;
+         rule < audit->quotas.items + audit->quotas.count; rule++)
+        rule_foreach_limit(rule, limit) if (limit_delays(limit) && !limit_is_metered(limit) &&
+                                            is_selected(rule, job) && is_counted(limit, job) &&
+                                            !has_room(audit->core, rule, limit, job)) return false;
     return true;
 }
 
@@ -217,7 +250,7 @@ static void check_pending(struct audit *audit, const struct job *job)
 static void check_running(struct audit *audit, const struct job *job)
 {
     if (!is_stopping(job) && host_answers(job_host(audit->core, job)) &&
-        has_spent_budget(audit, job->state.uid))
+        has_spent_budget(audit, job))
         fail(audit,
              text_format("job %" PRIu64 " keeps running beyond a hard budget", job->state.id));
 }
@@ -339,9 +372,7 @@ static bool may_stay_away(const struct audit *audit, const struct job *job, cons
         home->grouped || spec->reservation || (spec->systems && spec->systems->n_names);
     bool is_bound = used->ran_elsewhere && (used->moves >= 4 || spec->program);
 
-    for (size_t i = 0; i < audit->quotas.count; i++)
-        is_refused |=
-            MOST_OF(&audit->quotas.items[i], HELD, SYSTEMS) < job_systems_in(job, home->name);
+    is_refused |= !quotas_accept(audit->core, job, home, job_systems_in(job, home->name));
     return is_about_to_start || is_refused || is_choosy || is_bound;
 }
 

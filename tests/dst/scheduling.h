@@ -12,7 +12,7 @@ struct commitments {
 
 struct audit {
     const struct core *core;
-    struct quota_rules quotas; /* at most one rule, for every user */
+    struct quota_rules quotas; /* a rule that names a party is for a queue */
     struct commitments before;
     bool
         has_recalled_job; /* a running job has a second place; unchanged by a step without effect */

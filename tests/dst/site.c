@@ -3,9 +3,10 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "base/digest.h"
 #include "catalog.h"
 #include "controller.h"
+#include "core/usage/qos.h"
+#include "drawn_limits.h"
 #include "teams.h"
 
 static struct schedule_rules rules_of(const struct world *world)
@@ -51,42 +52,25 @@ static struct quota_rules plain_quotas(const struct world *world)
     return (struct quota_rules){ .items = &rule, .count = few_may_wait || which < 3 };
 }
 
-static unsigned draw(uint64_t *bits, unsigned count)
-{
-    unsigned value = (unsigned)(*bits % count);
-
-    *bits /= count;
-    return value;
-}
-
-/* The plain rule comes first. Half of the worlds that have one also draw three selective rules for
- * every user or queue, each with other priorities. */
 struct quota_rules site_quotas(const struct world *world)
 {
-    static char *pools[] = { (char *)"wafer", (char *)"gpu" };
-    static struct quota_rule rules[4];
-    const struct quota_rules plain = plain_quotas(world);
-    uint64_t bits = hash64(&world->seed, sizeof(world->seed));
+    static struct quota_rule rules[DRAWN_RULES_MAX];
+    static struct {
+        uint64_t seed;
+        const struct pace *pace;
+        bool is_relaxed;
+        size_t count;
+    } drawn; /* they are asked for at each step */
 
     if (world->settings.has_teams) /* teams_quotas() limits only what a job may request */
-        return (struct quota_rules){ .items = plain.items };
-    if (!plain.count || draw(&bits, 2))
-        return plain;
-    rules[0] = *plain.items;
-    unsigned levels = draw(&bits, 7);
-    for (size_t i = 1; i < ELEMENTS(rules); i++, levels = (levels + 2) % 7) {
-        struct quota_rule *rule = &rules[i];
-        *rule = (struct quota_rule){ .kind = draw(&bits, 3) ? QUOTA_USER : QUOTA_QUEUE, .every = true };
-        rule->only.levels = levels << 1;
-        rule->only.pools.items = &pools[!draw(&bits, 4)];
-        rule->only.pools.count = !levels || draw(&bits, 2);
-        unsigned keys = 1 + draw(&bits, 3);
-        if (keys & 1)
-            SET_LIMIT(rule, HELD, SYSTEMS)->most = 5;
-        if (keys & 2)
-            SET_LIMIT(rule, HELD, JOBS)->most = 1 + draw(&bits, 3);
-    }
-    return (struct quota_rules){ .items = rules, .count = ELEMENTS(rules) };
+        return (struct quota_rules){ .items = rules };
+    if (!drawn_limits_apply(world))
+        return plain_quotas(world);
+    if (drawn.seed != world->seed || drawn.pace != world->pace ||
+        drawn.is_relaxed != world->controller.relaxed)
+        drawn = (typeof(drawn)){ world->seed, world->pace, world->controller.relaxed,
+                                 drawn_rules(world, rules) };
+    return (struct quota_rules){ .items = rules, .count = drawn.count };
 }
 
 /* Half of the worlds do at once and often what else takes long, or many failures. */
@@ -122,6 +106,7 @@ void site_set_rules(const struct world *world, struct core *core)
                                                         .max_us = 10 * SECOND_US };
     } else /* over before the tester gives up on the jobs that wait for it */
         recovery.quarantine.max_us = HOUR_US;
+    core_set_qos(core, drawn_qos(world));
     core_set_quotas(core, &quotas);
     core_set_recovery(core, &recovery);
     core_set_spares(core, 0, spares_of(world));
@@ -131,18 +116,25 @@ void site_set_rules(const struct world *world, struct core *core)
         teams_set_rules(world, core);
 }
 
-struct core *site_core(const struct world *world)
+struct holders_site site_for_holders(const struct world *world, struct core_pool pools[static 2])
 {
     /* What a job costs does not depend on its pace. */
-    const struct core_pool pools[] = {
-        { "wafer", "wafer-test", 3600000000 / world->pace->slow, "EUR", 0, HOUR_US,
-          .is_slurm = false },
-        { "gpu", "gpu-test", 360000000 / world->pace->slow, "EUR", 0, HOUR_US, .is_slurm = false },
-    };
+    pools[0] = (struct core_pool){ "wafer", "wafer-test", 3600000000 / world->pace->slow, "EUR",
+                                   .mtbf_us = HOUR_US };
+    pools[1] = (struct core_pool){ "gpu", "gpu-test", 360000000 / world->pace->slow, "EUR",
+                                   .mtbf_us = HOUR_US };
+    drawn_prices(world, pools);
+    return (struct holders_site){ pools, 2, site_quotas(world), drawn_qos(world) };
+}
+
+struct core *site_core(const struct world *world)
+{
+    struct core_pool pools[2];
+    const struct holders_site site = site_for_holders(world, pools);
     bool waits = !guard_is_gone(GUARD_LEASE);
     int64_t lease_us = world->pace->lease_us;
-    const struct core_config config = { .pools = pools,
-                                        .pool_count = 2,
+    const struct core_config config = { .pools = site.pools,
+                                        .pool_count = site.pool_count,
                                         .lease_us = lease_us,
                                         .silence_us = lease_us / 3 * 2,
                                         .lease_margin_us = waits ? lease_us / 2 : -lease_us / 2,
@@ -156,6 +148,57 @@ struct core *site_core(const struct world *world)
 
     site_set_rules(world, core);
     return core;
+}
+
+static void add_names(struct buffer *text, const char *key, const struct strings *names)
+{
+    for (size_t i = 0; i < names->count; i++)
+        buffer_format(text, "%s%s%s%s", i ? "" : key, i ? "" : ": [", names->items[i],
+                      i + 1 < names->count ? ", " : "], ");
+}
+
+/* A scenario has other prices, and its `used` has whole hours, so these limits are left out. */
+static void add_measure(struct buffer *text, const struct quota_rule *rule, enum measure measure)
+{
+    size_t count = 0;
+
+    rule_foreach_limit(rule, limit)
+    {
+        if (limit->measure != measure || limit->resource == RESOURCE_COST)
+            continue;
+        if (!count++)
+            buffer_format(text, "%s: {", measure_key(measure));
+        buffer_format(text, "%s: %.6f%s, ", resource_key(limit->resource),
+                      (double)limit_micro(limit, limit->most) / 1e6,
+                      limit->resource == RESOURCE_MEMORY ? "G" : "");
+    }
+    buffer_append_text(text, count ? "}, " : "");
+}
+
+static char *rule_line(const struct quota_rule *rule)
+{
+    static const char *const kinds[] = { "user", "project", "queue" };
+    const struct quota_only *only = &rule->only;
+    bool is_selective = only->levels || only->projects.count || only->qos.count;
+    struct buffer text = BUFFER_EMPTY;
+
+    buffer_format(&text, "rule {%s: %s, %s", rule->every ? "every" : kinds[rule->kind],
+                  rule->every ? kinds[rule->kind] : rule->name, is_selective ? "only: {" : "");
+    add_names(&text, "pools", &only->pools);
+    add_names(&text, "projects", &only->projects);
+    add_names(&text, "qos", &only->qos);
+    buffer_append_text(&text, only->levels ? "priorities: [" : "");
+    for (unsigned level = 0; level < PRIORITY_LEVELS; level++)
+        if (only->levels >> level & 1)
+            buffer_format(&text, "p%u,", level);
+    buffer_format(&text, "%s%s", only->levels ? "]" : "", is_selective ? "}, " : "");
+    for (enum measure measure = MEASURE_HELD; measure < MEASURES; measure++)
+        add_measure(&text, rule, measure);
+    add_names(&text, "default: {qos", &rule->defaults.qos);
+    if (rule->defaults.priority)
+        buffer_format(&text, "default_priority: p%u", priority_level(rule->defaults.priority));
+    buffer_append_text(&text, rule->defaults.qos.count ? "}}" : "}");
+    return buffer_text(&text);
 }
 
 void site_story(struct world *world)
@@ -176,24 +219,14 @@ void site_story(struct world *world)
         text_format("recovery spares=%u%s", spares_of(world),
                     is_eager(world) ? " avoid=5s shrink=1s quarantine=1s" : "");
     story_say(story, recovery);
-    if (!quotas.count)
-        return;
-    bool few = MOST_OF(quotas.items, WAITING, JOBS) != NO_LIMIT;
-    owned(free) char *most =
-        text_format(few ? "quotas user:every=s%ld,p%ld" : "quotas user:every=s%ld",
-                    MOST_OF(quotas.items, HELD, SYSTEMS), MOST_OF(quotas.items, WAITING, JOBS));
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-    buffer_append_text(&text, most);
-    for (size_t i = 1; i < quotas.count; i++) {
-        const struct quota_rule *limits = &quotas.items[i];
-        buffer_format(&text, " %s:every=s%ld,r%ld", quotas.items[i].kind == QUOTA_USER ? "user" : "queue",
-                      MOST_OF(limits, HELD, SYSTEMS), MOST_OF(limits, HELD, JOBS));
-        for (unsigned level = 0; level < PRIORITY_LEVELS; level++)
-            if (limits->only.levels & 1U << level)
-                buffer_format(&text, ",o%u", level);
-        if (limits->only.pools.count)
-            buffer_append_text(&text, *limits->only.pools.items[0] == 'g' ? ",G" : ",W");
+    const Wafer__Scheduling *policy = drawn_qos(world);
+    for (size_t i = 0; policy && i < policy->n_qos; i++) {
+        owned(free) char *line = text_format("qos {name: %s, priority: %s}", policy->qos[i]->name,
+                                             policy->qos[i]->priority);
+        story_say(story, line);
     }
-    owned(free) char *line = buffer_text(&text);
-    story_say(story, line);
+    for (size_t i = 0; i < quotas.count; i++) {
+        owned(free) char *line = rule_line(&quotas.items[i]);
+        story_say(story, line);
+    }
 }

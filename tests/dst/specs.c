@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "catalog.h"
+#include "drawn_limits.h"
 #include "engine/report/effects.h"
 #include "model/job/job.h"
 #include "world.h"
@@ -448,5 +449,7 @@ Wafer__JobSpec *spec_make(struct world *world)
     catalog_add_input(world, spec);
     if (world->settings.has_programs && world_one_in(world, 2))
         program_make(world, spec);
+    if (drawn_limits_apply(world))
+        drawn_add_requests(world, spec);
     return spec;
 }

@@ -9,6 +9,7 @@
 
 #include "base/digest.h"
 #include "base/memory.h"
+#include "drawn_limits.h"
 
 #define SAME_TIME_MAX 20000 /* so many events without time passing: it runs in circles */
 
@@ -327,7 +328,7 @@ void world_init(struct world *world, const struct settings *settings, uint64_t s
         snprintf(host->prefixes[1], sizeof(host->prefixes[1]), "g%c", 'a' + (int)i);
         host->wafers = pace->wafers ? pace->wafers : (unsigned)world_between(world, 1, 4);
         host->gpus = pace->wafers ? i < 2 : (unsigned)world_below(world, 3);
-        host->gpus += 2 * world_provokes_returns(world);
+        host->gpus += 2 * (world_provokes_returns(world) || drawn_limits_apply(world));
         host_start(world, i);
     }
     for (unsigned i = 0; i < CLIENTS; i++) {

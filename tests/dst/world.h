@@ -20,13 +20,14 @@
 #include "base/duration.h"
 #include "base/random.h"
 #include "core/core.h"
+#include "core/holders.h"
 #include "disk.h"
 #include "engine/agent.h"
 #include "engine/lease.h"
 #include "guards.h"
 #include "ledger.h"
-#include "scratch.h"
 #include "rule_macros.h"
+#include "scratch.h"
 #include "story.h"
 #include "virtual/vault.h"
 
@@ -223,6 +224,7 @@ struct controller {
     size_t element_count, element_capacity;
     struct snapshot snapshot; /* the newest whose records are durable counts */
     struct ledger ledger;     /* of all records */
+    struct holders holders;   /* likewise */
     struct ledger history;    /* of the durable ones */
 };
 
