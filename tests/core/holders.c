@@ -39,7 +39,7 @@ struct asked {
 };
 
 struct holder {
-    uint64_t id;
+    uint64_t id, array;
     enum { GONE, WAITS, RUNS } stage;
     struct who who;
     struct asked asked;
@@ -350,7 +350,10 @@ static bool shares_gpu(const struct holders *holders, const struct scope *scope,
     return false;
 }
 
-static double total_of(const struct holders *holders, const struct scope *scope)
+/* An update of an array has one record for each task, so the tasks after `updated`, which may be
+ * NULL, may be about to become like it. */
+static double total_of(const struct holders *holders, const struct scope *scope,
+                       const struct holder *updated)
 {
     enum resource resource = scope->limit->resource;
     bool counts_devices = scope->limit->measure == MEASURE_HELD &&
@@ -360,6 +363,8 @@ static double total_of(const struct holders *holders, const struct scope *scope)
     for (const struct holder *each = holders->items; each < holders->items + holders->count;
          each++) {
         double amount = amount_of(scope, each);
+        if (updated && updated->array && each->array == updated->array && each > updated)
+            amount = fmin(amount, amount_of(scope, updated));
         total += amount && counts_devices && shares_gpu(holders, scope, each) ? 0 : amount;
     }
     return total;
@@ -442,7 +447,10 @@ static void charge(struct holders *holders, const struct holder *before, struct 
         holder->last_span = holders->span_count;
     } else if (holder->last_span && !state->n_systems) {
         struct span *span = &holders->spans[holder->last_span - 1];
+        holders->lacks_usage |= until_us < span->until_us && before->class_us; /* likewise */
         span->until_us = min_i64(span->until_us, until_us);
+    } else if (holder->last_span && !is_same_class(&before->who, &holder->who)) {
+        holder->class_us = record->time_us; /* during its last backup */
     }
     if (!state->n_systems)
         holder->last_span = 0;
@@ -589,7 +597,8 @@ static double excess_of(const struct holders *holders, const struct scope *scope
         !is_binding(limit, record, before, holder))
         return 0;
     if (!limit_is_on_one_job(limit))
-        amount = total_of(holders, scope);
+        amount = total_of(holders, scope,
+                          record->kind == WAFER__RECORD_KIND__JOB_UPDATED ? holder : NULL);
     return exceeds(limit, amount, most) ? amount : 0;
 }
 
@@ -669,6 +678,7 @@ static void read_state(struct holder *holder, const struct holders_site *site,
     struct who *who = &holder->who;
 
     holder->id = state->id;
+    holder->array = state->array_id;
     holder->stage = waits ? WAITS : state->n_systems && !job_used(state)->has_held_us ? RUNS : GONE;
     holder->is_leaving = state->next_queue;
     holder->is_replica = job_used(state)->is_replica;

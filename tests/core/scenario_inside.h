@@ -10,7 +10,7 @@
 #include "model/message.h"
 #include "scenario.h"
 
-#define WORDS 32
+#define WORDS 48
 
 /* What the files of the site say: from then on, also after a restart. */
 struct scenario_site {

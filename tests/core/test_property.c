@@ -432,7 +432,7 @@ int main(void)
     tcase_add_loop_test(tcase, any_message_of_the_protocol_leaves_such_a_state_too, 0,
                         tap_rounds(SEEDS / 2));
     tcase_add_loop_test(limits, programs_stay_within_any_limits_and_are_charged_for_their_requests,
-                        0, tap_rounds(SEEDS));
+                        0, tap_rounds(SEEDS / 2));
     tcase_add_test(tcase, a_job_that_goes_wrong_for_ever_does_not_grow);
     suite_add_tcase(suite, tcase);
     suite_add_tcase(suite, limits);

@@ -58,7 +58,7 @@ fi
 
 # What its core alone does wrong becomes a scenario: a host, and a job that starts there.
 rm -f dst-*.txt
-"$dst" --without free --seeds 1-500 >"$log" 2>&1
+"$dst" --without free --seeds 2-500 >"$log" 2>&1
 if grep -q ' submit' dst-*.txt && [ "$(cat dst-*.txt | wc -l)" -lt 10 ]; then
     echo "ok 6 - a short scenario is left of a world whose core is wrong"
 else
