@@ -7,6 +7,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/sort.h"
+#include "scheduler/holes.h"
 #include "scheduler/inside.h"
 
 #define CLOSED    1000 /* that windows keep, and have reservations beside the depth */
@@ -15,7 +16,6 @@
 enum {
     HOST_CANDIDATES = 1000, /* that backfill tries in a fabric, or while jobs need host counters */
     MISFITS = 32,
-    HOLES = 32,
 };
 
 struct planning {
@@ -527,60 +527,13 @@ static bool has_only_grown(const struct pass *pass)
            !scheduler_after(scheduler, scheduler->newcomer);
 }
 
-/* The idle CPUs and memory of the hosts, except of those that another exceeds in both. Most jobs of
- * a long queue fit none of these few, and so need no search of all hosts. */
-struct holes {
-    struct hole {
-        int64_t cpus, memory_mib;
-    } items[HOLES];
-    size_t count;
-};
-
-static bool holes_hold(const struct holes *holes, struct hole hole)
-{
-    for (size_t i = 0; i < holes->count; i++)
-        if (holes->items[i].cpus >= hole.cpus && holes->items[i].memory_mib >= hole.memory_mib)
-            return true;
-    return false;
-}
-
-static void holes_find(const struct lanes *lanes, struct holes *ret)
-{
-    ret->count = 0;
-    for (size_t i = 0; i < lanes->idle_count; i++) {
-        const int64_t *idle = lanes->groups[lanes->idle[i]].idle;
-        struct hole hole = { idle[LANE_CPUS] > 0 ? idle[LANE_CPUS] : 0,
-                             idle[LANE_HOST_MEMORY] > 0 ? idle[LANE_HOST_MEMORY] : 0 };
-        size_t kept = 0;
-        if (holes_hold(ret, hole))
-            continue;
-        for (size_t at = 0; at < ret->count; at++)
-            if (ret->items[at].cpus > hole.cpus || ret->items[at].memory_mib > hole.memory_mib)
-                ret->items[kept++] = ret->items[at];
-        if (kept == HOLES) { /* too many to list: let every job be tried */
-            hole = (struct hole){ INT64_MAX, INT64_MAX };
-            kept = 0;
-        }
-        ret->items[kept] = hole;
-        ret->count = kept + 1;
-    }
-}
-
-/* Whether some host has the idle CPUs and memory for at least one of the job's systems. */
-static bool may_fit_host(const struct holes *holes, const struct schedule_entry *entry)
-{
-    return holes_hold(holes, (struct hole){ entry_cpus(entry) / entry->systems,
-                                            entry_host_memory_mib(entry) / entry->systems });
-}
-
 /* Jobs that backfill has found no place for. */
 struct misfits {
     struct schedule_entry items[MISFITS];
     size_t count;
 };
 
-/* Whether `entry` can start only where `other` can. */
-static bool needs_at_least(const struct schedule_entry *entry, const struct schedule_entry *other)
+bool entry_needs_at_least(const struct schedule_entry *entry, const struct schedule_entry *other)
 {
     return entry->workers >= other->workers && entry->memory_mib >= other->memory_mib &&
            entry->limit_us >= other->limit_us && entry->systems == other->systems &&
@@ -599,12 +552,12 @@ static bool start_candidate(struct planning *planning, struct schedule_entry *en
     if (!entry_needs_host(entry) && !planning->plan.lanes.has_fabric)
         return start_now(planning, entry);
     for (size_t i = 0; i < misfits->count; i++)
-        if (needs_at_least(entry, &misfits->items[i]))
+        if (entry_needs_at_least(entry, &misfits->items[i]))
             return false;
     if (start_now(planning, entry))
         return true;
     for (size_t i = 0; i < misfits->count; i++)
-        if (!needs_at_least(&misfits->items[i], entry))
+        if (!entry_needs_at_least(&misfits->items[i], entry))
             misfits->items[kept++] = misfits->items[i];
     misfits->count = kept;
     if (kept < MISFITS)
@@ -639,7 +592,7 @@ static void backfill(struct planning *planning, const struct schedule_entry *fir
         struct schedule_entry *entry = scheduler->candidates[i];
         assert(entry->planned_us == INT64_MAX); /* its place would outlast its start */
         if (entry->systems > filter.systems || entry->limit_us > filter.limit_us ||
-            (entry->of_host && !may_fit_host(&holes, entry)) ||
+            (entry->of_host && !holes_may_fit(&holes, entry)) ||
             !start_candidate(planning, entry, &misfits))
             continue;
         filter = filter_of(planning);

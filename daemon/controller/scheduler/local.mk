@@ -4,6 +4,7 @@ libscheduler_a_SOURCES = \
   daemon/controller/scheduler/backlog.c daemon/controller/scheduler/backlog.h \
   daemon/controller/scheduler/conservative.c \
   daemon/controller/scheduler/easy.c \
+  daemon/controller/scheduler/holes.c daemon/controller/scheduler/holes.h \
   daemon/controller/scheduler/inside.h \
   daemon/controller/scheduler/laned.c \
   daemon/controller/scheduler/lanes.c daemon/controller/scheduler/lanes.h daemon/controller/scheduler/lanes_inside.h \

@@ -152,6 +152,8 @@ static inline uint32_t entry_host_memory_mib(const struct schedule_entry *entry)
 
 /* What the job asks of lanes, later or now. */
 struct lane_demand entry_demand(const struct schedule_entry *entry);
+/* Whether `entry` can start only where `other` can. */
+bool entry_needs_at_least(const struct schedule_entry *entry, const struct schedule_entry *other);
 
 struct scheduler;
 

@@ -6,8 +6,11 @@
 #include "base/sort.h"
 #include "core/attempt/attempts.h"
 #include "core/explain/forecast.h"
+#include "core/placement/places.h"
+#include "core/placement/promises.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "scheduler/holes.h"
 
 /* Of the queue and of each quota, a pass looks at this many jobs and tries this many of them. */
 enum { SCANNED_JOBS = 1000, TRIED_JOBS = 64 };
@@ -18,8 +21,12 @@ struct candidates {
     uint32_t displacing;       /* priorities below this number may displace some job */
     uint32_t free, obtainable; /* the most systems of one host, without and with displacing */
     uint32_t obtainable_at;    /* the priority for which `obtainable` was computed */
+    struct holes holes;
+    bool has_holes;
     struct job **jobs;
     size_t count, capacity;
+    const struct job **refused; /* those that could not borrow */
+    size_t refused_count, refused_capacity;
 };
 
 static uint32_t displacing_priorities(const struct core *core)
@@ -68,6 +75,23 @@ static bool is_alike(const struct job *last, const struct job *job)
            !job->state.epoch && last->entry.systems == job->entry.systems;
 }
 
+/* False if no host has the idle CPUs and memory that the job requests. */
+static bool may_fit_host(struct candidates *candidates, const struct job *job)
+{
+    if (!job->entry.of_host || !candidates->pool->counted || candidates->pool->shared)
+        return true;
+    if (!candidates->has_holes) {
+        struct lanes lanes;
+        lanes_init(&lanes, candidates->core->now_us);
+        places_fill(candidates->pool, NULL, &lanes);
+        lanes_begin(&lanes, lanes.now_us);
+        holes_find(&lanes, &candidates->holes);
+        lanes_done(&lanes);
+        candidates->has_holes = true;
+    }
+    return holes_may_fit(&candidates->holes, &job->entry);
+}
+
 static void consider(struct candidates *candidates, struct job *job)
 {
     bool displaces = job_priority(job) < candidates->displacing;
@@ -76,7 +100,7 @@ static void consider(struct candidates *candidates, struct job *job)
         return;
     if (job->entry.systems >
             (displaces ? obtainable(candidates, job_priority(job)) : candidates->free) ||
-        (!displaces && !quotas_have_room(candidates->core, job)) ||
+        (!displaces && !(may_fit_host(candidates, job) && quotas_have_room(candidates->core, job))) ||
         (candidates->count && is_alike(candidates->jobs[candidates->count - 1], job)))
         return;
     ARRAY_RESERVE(candidates->jobs, candidates->count, candidates->capacity);
@@ -154,8 +178,26 @@ static void review_parked(struct core *core, const struct quota *quota)
         schedule_review(core, stale[i]);
 }
 
-static bool try_job(struct core *core, struct job *job, bool has_passed)
+/* A job that can only borrow needs no search if a less demanding one has just been refused. */
+static bool try_borrowing(struct candidates *candidates, struct job *job)
 {
+    for (size_t i = candidates->refused_count; i-- > 0;) {
+        const struct job *other = candidates->refused[i];
+        bool may_have_own_cause = other->state.epoch || other->is_choosy;
+        if (!may_have_own_cause && entry_needs_at_least(&job->entry, &other->entry) &&
+            promises_bind_at_least(candidates->core, job, other))
+            return false;
+    }
+    if (preemption_try(candidates->core, job))
+        return true;
+    ARRAY_RESERVE(candidates->refused, candidates->refused_count, candidates->refused_capacity);
+    candidates->refused[candidates->refused_count++] = job;
+    return false;
+}
+
+static bool try_job(struct candidates *candidates, struct job *job, bool has_passed)
+{
+    struct core *core = candidates->core;
     struct system *systems[LIMIT_SYSTEMS];
 
     if (!job->admitted && !schedule_is_current(core, job)) {
@@ -173,7 +215,25 @@ static bool try_job(struct core *core, struct job *job, bool has_passed)
     if (job->admitted && (!has_passed || !preemption_is_urgent(core, job)) &&
         quotas_have_room(core, job) && schedule_choose(core, job, CHOOSE_FREE, systems))
         return false; /* the scheduler decides */
+    if (!job->admitted && job_priority(job) >= candidates->displacing)
+        return try_borrowing(candidates, job);
     return preemption_try(core, job);
+}
+
+static bool try_candidates(struct candidates *candidates, bool has_passed)
+{
+    bool found = false;
+
+    if (!candidates->count)
+        return false;
+    sort_stable(candidates->jobs, candidates->count, sizeof(struct job *), by_priority);
+    forecast_forget(candidates->core->forecast);
+    for (size_t i = 0; i < candidates->count && !found; i++)
+        found = try_job(candidates, candidates->jobs[i], has_passed);
+    forecast_forget(candidates->core->forecast);
+    free(candidates->jobs);
+    free(candidates->refused);
+    return found;
 }
 
 bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
@@ -182,7 +242,6 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
                                      .pool = pool,
                                      .displacing = displacing_priorities(core),
                                      .obtainable = UINT32_MAX };
-    bool found = false;
 
     if (pool->stopped)
         return false;
@@ -193,13 +252,5 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
         if (candidates.free || candidates.displacing)
             quotas_each(core, add_parked, &candidates);
     }
-    if (!candidates.count)
-        return false;
-    sort_stable(candidates.jobs, candidates.count, sizeof(struct job *), by_priority);
-    forecast_forget(core->forecast);
-    for (size_t i = 0; i < candidates.count && !found; i++)
-        found = try_job(core, candidates.jobs[i], has_passed);
-    forecast_forget(core->forecast);
-    free(candidates.jobs);
-    return found;
+    return try_candidates(&candidates, has_passed);
 }

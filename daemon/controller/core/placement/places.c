@@ -1,5 +1,6 @@
 #include "core/placement/places.h"
 
+#include "base/minmax.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/fabric.h"
 #include "core/placement/reserved.h"
@@ -109,13 +110,29 @@ static void fill_group(struct pool *pool, const struct group *group, const struc
     fill_lanes(pool, group, false, ends, lanes);
 }
 
+static bool is_current(const struct group_lanes *copy, const struct group *group)
+{
+    return copy->version && copy->version == group->version &&
+           copy->answers == host_answers(group->host);
+}
+
+bool places_host_is_full(const struct pool *pool, const struct host *host, const struct job *job)
+{
+    const struct group *group = &host->groups[0];
+
+    if (!group->cpus || !is_current(&group->lanes[pool - pool->core->pools], group))
+        return false;
+    const int64_t *idle = group->lanes[pool - pool->core->pools].lanes.groups[0].idle;
+    return entry_cpus(&job->entry) > max_i64(0, idle[LANE_CPUS]) ||
+           entry_host_memory_mib(&job->entry) > max_i64(0, idle[LANE_HOST_MEMORY]);
+}
+
 /* The same from a copy, which is renewed if the group has changed. All its systems are one lane. */
 static void copy_group(struct pool *pool, const struct group *group, struct lanes *lanes)
 {
     struct group_lanes *copy = &group->lanes[pool - pool->core->pools];
 
-    if (copy->version != group->version || copy->answers != host_answers(group->host) ||
-        copy->lane != lanes->count) {
+    if (!is_current(copy, group) || copy->lane != lanes->count) {
         lanes_done(&copy->lanes);
         lanes_init(&copy->lanes, lanes->now_us);
         fill_group(pool, group, NULL, &copy->lanes);

@@ -29,6 +29,10 @@ void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes 
 bool places_host_has_room(const struct pool *pool, const struct host *host, const struct job *job,
                           const struct place_ends *ends);
 
+/* Whether the host is known to lack idle CPUs or memory for the pending job. This takes no walk of
+ * its systems, so it is false if the host has changed since the pool's last places_fill(). */
+bool places_host_is_full(const struct pool *pool, const struct host *host, const struct job *job);
+
 /* As they are now; lists ask for each of their jobs. */
 const struct lanes *places_now(const struct core *core, struct pool *pool);
 

@@ -13,6 +13,7 @@
 #include "core/checkpoint/checkpoints.h"
 #include "core/placement/claims.h"
 #include "core/placement/fabric.h"
+#include "core/placement/places.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
@@ -494,6 +495,10 @@ static void try_fabric(const struct search *search, struct host *fabric, struct 
 
 static void try_host(const struct search *search, struct host *host, struct choice *best)
 {
+    bool may_have_victims = search->is_urgent || !list_is_empty(&search->core->claims);
+
+    if (!may_have_victims && places_host_is_full(search->pool, host, search->job))
+        return;
     if (!host_answers(host) ||
         schedule_supply_on(search->core, search->job, host).healthy < search->job->entry.systems)
         return;

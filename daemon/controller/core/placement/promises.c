@@ -11,6 +11,7 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "scheduler/holes.h"
 
 enum { CHECKED_JOBS = 1000 }; /* from the head of a queue */
 
@@ -22,6 +23,7 @@ struct comparison {
     struct lane_shares shares;
     bool replans;       /* existing reservations may move earlier */
     int64_t horizon_us; /* starts from then on are not protected */
+    const struct holes *holes; /* of `before`; NULL: unknown */
 };
 
 static void comparison_init(struct comparison *comparison, struct pool *pool,
@@ -66,6 +68,9 @@ static bool delays_in_pool(struct comparison *comparison, const struct pool *poo
     for (const struct schedule_entry *entry = scheduler_first(pool->scheduler); entry && count--;
          entry = scheduler_after(pool->scheduler, entry)) {
         if (awaits_claim(pool, entry))
+            continue;
+        if (!reservations && entry->planned_us == INT64_MAX && entry->of_host && comparison->holes &&
+            !holes_may_fit(comparison->holes, entry))
             continue;
         struct lane_demand demand = entry_demand(entry);
         struct lane_place before, after;
@@ -227,7 +232,16 @@ static bool start_delays_in_pool(const struct core *core, const struct loan *loa
     owned(comparison_done) struct comparison comparison = {
         .replans = preemption_is_urgent(core, loan->job), .horizon_us = INT64_MAX
     };
-    comparison_init(&comparison, pool, loan->ends, loan->ends);
+    /* Without victims every job ends as planned, and the hosts' cached lanes will do. */
+    const struct place_ends *ends =
+        comparison.replans || !list_is_empty(&core->claims) ? loan->ends : NULL;
+    struct holes holes;
+    comparison_init(&comparison, pool, ends, ends);
+    if (!ends && pool->counted) {
+        lanes_begin(&comparison.before, core->now_us);
+        holes_find(&comparison.before, &holes);
+        comparison.holes = &holes;
+    }
     occupy(&comparison.after, loan->job, systems, loan->until_us);
     return delays_in_pool(&comparison, pool, ahead);
 }
@@ -245,6 +259,18 @@ bool promises_allow_start(const struct core *core, const struct job *job,
         return false;
     return !start_delays_in_pool(core, &loan, systems) &&
            (job->admitted || !delays_in_quotas(core, &loan));
+}
+
+bool promises_bind_at_least(const struct core *core, const struct job *job, const struct job *other)
+{
+    if (job_quotas(job) != job_quotas(other) || !job_comes_before(other, job))
+        return false;
+    job_foreach_limiting_quota (job, quota)
+        if (quota_need(quota, job) < quota_need(quota, other))
+            return false;
+    const struct scheduler *scheduler = job_pool(core, job)->scheduler;
+    size_t ahead = scheduler_ahead(scheduler, &other->entry, CHECKED_JOBS);
+    return scheduler_ahead(scheduler, &job->entry, ahead) == ahead;
 }
 
 /* ---- an extension ---- */
