@@ -436,15 +436,17 @@ void quotas_unpark(struct job *job)
 
 /* ---- telling ---- */
 
-static uint64_t first_holder(const struct core *core, const struct quota *quota)
+/* `account` is any account with jobs that the quota counts. */
+static uint64_t first_holder(const struct quota *quota, const struct account *account)
 {
     uint64_t first = 0;
-    size_t cursor = 0;
 
-    for (struct system *system; (system = map_next(&core->systems, &cursor));)
-        if (system->job && quota_counts(quota, system->job) &&
-            (!first || system->job->state.id < first))
-            first = system->job->state.id;
+    list_foreach (&account->owners[quota->scope.kind].owner->accounts, link)
+        list_foreach (&CONTAINER_OF(link, struct owner_link, link)->account->holders, holder) {
+            const struct job *job = CONTAINER_OF(holder, struct job, parked_link);
+            if (quota_counts(quota, job) && (!first || job->state.id < first))
+                first = job->state.id;
+        }
     return first;
 }
 
@@ -488,7 +490,7 @@ char *quota_text(const struct core *core, const struct quota *quota, const struc
         return text_format("%s: %s%s", whose, used, source);
     }
     if (ret_blocker)
-        *ret_blocker = first_holder(core, quota);
+        *ret_blocker = first_holder(quota, job->account);
     owned(free) char *text = use_text(core, quota, job, whose);
     return text_format("%s%s", text, source);
 }
