@@ -212,6 +212,7 @@ keep pass_hosts_ "$here/shared_hosts" 100000
 keep pass_fabric_ "$here/shared_hosts" 100000 fabric
 keep pass_plain_quotas_ "$here/shared_hosts" 100000 plain
 keep pass_selective_quotas_ "$here/shared_hosts" 100000 selective
+keep pass_limits_ "$here/shared_hosts" 100000 limits
 keep two_pools_ "$here/two_pools" 100000
 keep returning_ "$here/two_pools" 1000 returning
 # Real workloads are not part of this: their figures are only there where the folder is.
@@ -280,6 +281,8 @@ figure sched_hosts_end_100k_ms "$(value pass_hosts_end_median_ms)" ms null \
     "256 hosts, EASY backfill, jobs that request CPUs and memory: the core's step after one job ends; worst $(value pass_hosts_end_worst_ms); with GPU jobs pending on the same hosts $(value pass_hosts_two_pools_end_median_ms)"
 figure sched_quotas_end_100k_ms "$(value pass_selective_quotas_end_median_ms)" ms null \
     "the same with 1,000 selective quota rules; with as many plain ones $(value pass_plain_quotas_end_median_ms)"
+figure sched_limits_end_100k_ms "$(value pass_limits_end_median_ms)" ms null \
+    "the same with limits on CPUs, memory and cost for 500 users; worst $(value pass_limits_end_worst_ms)"
 figure sched_fabric_end_100k_ms "$(value pass_fabric_end_median_ms)" ms null \
     "a fabric of 256 hosts with eight GPUs, EASY backfill, scripts of 1 to 16 GPUs: the core's step after one job ends; worst $(value pass_fabric_end_worst_ms)"
 figure sched_two_pools_change_ms "$(value two_pools_change_ms)" ms null \

@@ -1,6 +1,6 @@
-/* shared_hosts PENDING [fabric|plain|selective] [conservative]: 256 hosts with 64 CPUs, 256 GiB and
- * four GPUs each, and so many pending jobs that request CPUs and memory. How long is the core's
- * step when one job ends, with the pass and the starts that follow?
+/* shared_hosts PENDING [fabric|plain|selective|limits] [conservative]: 256 hosts with 64 CPUs, 256
+ * GiB and four GPUs each, and so many pending jobs that request CPUs and memory. How long is the
+ * core's step when one job ends, with the pass and the starts that follow?
  *
  * It is measured with CPU jobs alone, and again with GPU jobs pending on the same hosts.
  *
@@ -8,7 +8,10 @@
  * of gpu_cluster.sh.
  *
  * With `plain` or `selective`, there are 1,000 quota rules of that form. Both give the same
- * schedule. */
+ * schedule.
+ *
+ * With `limits`, the jobs are of 500 users. Each may hold 64 CPUs and 256 GiB, and spend 1,000 EUR
+ * in 30 days, so most jobs wait for a quota. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,6 +26,7 @@
 #include "plan/cpu_platform.h"
 
 enum { HOSTS = 256, CPUS = 64, GIB = 256, GPUS = 4, FABRIC_GPUS = 8, EVENTS = 1000 };
+enum { CPU_PRICE_MICRO = 50000 };
 
 struct attempt {
     uint64_t job, epoch, link;
@@ -36,6 +40,7 @@ struct site {
     struct attempt *running;
     size_t running_count, running_capacity;
     int64_t now_us;
+    unsigned users;
     bool is_fabric;
 };
 
@@ -125,7 +130,7 @@ static void submit(struct site *site, const char *queue)
         give_up("%s", errors.items[0].text);
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
-    uid_t uid = 1000 + (uid_t)random_below(&site->random, 50);
+    uid_t uid = 1000 + (uid_t)random_below(&site->random, site->users);
     step(site, (struct input){ .type = INPUT_REQUEST,
                                .request = { .subject = { .uid = uid }, .message = &request } });
     wafer__job_spec__free_unpacked(body.spec, NULL);
@@ -192,12 +197,28 @@ static void set_quotas(struct site *site, bool is_selective)
     core_set_quotas(site->core, &(struct quota_rules){ rules, ELEMENTS(rules), 1 });
 }
 
+static void set_limits(struct site *site)
+{
+    struct quota_rule rule = { .kind = QUOTA_USER, .every = true };
+
+    rule_limit_get(&rule, MEASURE_HELD, RESOURCE_CPUS)->most = 64;
+    rule_limit_get(&rule, MEASURE_HELD, RESOURCE_MEMORY)->most = 256 << 10;
+    struct limit *cost = rule_limit_get(&rule, MEASURE_USED, RESOURCE_COST);
+    cost->most = (int64_t)1000 * 1000000;
+    cost->period.days = 30;
+    core_set_quotas(site->core, &(struct quota_rules){ &rule, 1, 1 });
+    site->users = 500;
+}
+
 int main(int argc, char **argv)
 {
     size_t pending = argc > 1 ? strtoul(argv[1], NULL, 10) : 0;
+    const char *mode = argc > 2 ? argv[2] : "";
+    bool has_limits = strcmp(mode, "limits") == 0;
     Wafer__Platform *cpu = cpu_platform_new("EUR");
     const struct core_pool pools[] = { { "gpu", "gpu", 0, "EUR", .gpus = 1 },
-                                       { "cpu", "cpu", 0, "EUR", .figures = cpu } };
+                                       { "cpu", "cpu", has_limits ? CPU_PRICE_MICRO : 0, "EUR",
+                                         .figures = cpu } };
     const struct core_config config = {
         .pools = pools,
         .pool_count = ELEMENTS(pools),
@@ -208,13 +229,16 @@ int main(int argc, char **argv)
                       SCHEDULE_ORDER_FCFS, 1000 },
     };
     struct site site = { .core = core_new(&config),
-                         .is_fabric = argc > 2 && strcmp(argv[2], "fabric") == 0 };
+                         .users = 50,
+                         .is_fabric = strcmp(mode, "fabric") == 0 };
 
     if (!pending)
-        give_up("usage: shared_hosts PENDING [fabric|plain|selective] [conservative]");
+        give_up("usage: shared_hosts PENDING [fabric|plain|selective|limits] [conservative]");
     random_init(&site.random, random_mix(1));
-    if (argc > 2 && (strcmp(argv[2], "plain") == 0 || strcmp(argv[2], "selective") == 0))
-        set_quotas(&site, strcmp(argv[2], "selective") == 0);
+    if (strcmp(mode, "plain") == 0 || strcmp(mode, "selective") == 0)
+        set_quotas(&site, strcmp(mode, "selective") == 0);
+    if (has_limits)
+        set_limits(&site);
     core_recover(site.core, 0, 0, &site.records, &site.effects);
     for (unsigned i = 1; i <= HOSTS; i++)
         add_host(&site, i);

@@ -40,6 +40,11 @@ TESTS += tests/core/test_small
 tests_core_test_small_SOURCES = $(tests_core_scenario) tests/core/test_small.c
 tests_core_test_small_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/core/test_borrowing
+TESTS += tests/core/test_borrowing
+tests_core_test_borrowing_SOURCES = $(tests_core_scenario) tests/core/test_borrowing.c
+tests_core_test_borrowing_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
 check_PROGRAMS += tests/core/test_shares
 TESTS += tests/core/test_shares
 tests_core_test_shares_LDADD = $(CORE_LIBS) $(CHECK_LIBS) -lm

@@ -14,6 +14,11 @@
 
 /* Of the queue and of each quota, a pass looks at this many jobs and tries this many of them. */
 enum { SCANNED_JOBS = 1000, TRIED_JOBS = 64 };
+/* A try visits every host, and a start needs a new forecast. Borrowing is therefore rationed in a
+ * pool that has more than LARGE_POOL systems and as many pending jobs. It pauses after LARGE_STARTS
+ * starts, and when no job can start or TRIED_JOBS in a row have been refused. */
+enum { LARGE_POOL = 1000, LARGE_STARTS = 4 };
+#define BORROWING_PAUSE_US SECOND_US
 
 struct candidates {
     struct core *core;
@@ -21,6 +26,8 @@ struct candidates {
     uint32_t displacing;       /* priorities below this number may displace some job */
     uint32_t free, obtainable; /* the most systems of one host, without and with displacing */
     uint32_t obtainable_at;    /* the priority for which `obtainable` was computed */
+    bool may_borrow;
+    bool has_borrowers; /* some quota has room, and parked jobs */
     struct holes holes;
     bool has_holes;
     struct job **jobs;
@@ -28,6 +35,24 @@ struct candidates {
     const struct job **refused; /* those that could not borrow */
     size_t refused_count, refused_capacity;
 };
+
+static bool is_large(const struct pool *pool)
+{
+    return pool->systems > LARGE_POOL && pool->queued > LARGE_POOL;
+}
+
+static void pause_borrowing(struct pool *pool)
+{
+    pool->borrowing = (struct borrowing){ .resume_us = pool->core->now_us + BORROWING_PAUSE_US };
+}
+
+/* A clock that is set back ends the pause. */
+static bool is_borrowing_paused(const struct pool *pool)
+{
+    int64_t left_us = pool->borrowing.resume_us - pool->core->now_us;
+
+    return left_us > 0 && left_us <= BORROWING_PAUSE_US;
+}
 
 static uint32_t displacing_priorities(const struct core *core)
 {
@@ -100,7 +125,8 @@ static void consider(struct candidates *candidates, struct job *job)
         return;
     if (job->entry.systems >
             (displaces ? obtainable(candidates, job_priority(job)) : candidates->free) ||
-        (!displaces && !(may_fit_host(candidates, job) && quotas_have_room(candidates->core, job))) ||
+        (!displaces &&
+         !(may_fit_host(candidates, job) && quotas_have_room(candidates->core, job))) ||
         (candidates->count && is_alike(candidates->jobs[candidates->count - 1], job)))
         return;
     ARRAY_RESERVE(candidates->jobs, candidates->count, candidates->capacity);
@@ -132,12 +158,14 @@ static void add_parked(void *userdata, struct quota *quota)
         return;
     int64_t fewest_systems =
         limit_is(quota->limit, MEASURE_HELD, RESOURCE_SYSTEMS) ? quota->narrowest : 1;
-    bool has_room = candidates->free >= fewest_systems && !quota_keeps(quota, quota->narrowest);
+    bool has_room = candidates->may_borrow && candidates->free >= fewest_systems &&
+                    !quota_keeps(quota, quota->narrowest);
     size_t most = candidates->count + TRIED_JOBS, scanned = 0;
 
     if (quota->meter.is_spent ||
         (quota->scope.kind == QUOTA_QUEUE && quota->scope.name != candidates->pool->name))
         return;
+    candidates->has_borrowers |= has_room;
     list_foreach (&quota->parked, link) {
         struct job *job = CONTAINER_OF(link, struct job, parked_link);
         if ((!has_room && job_priority(job) >= candidates->displacing) ||
@@ -181,6 +209,8 @@ static void review_parked(struct core *core, const struct quota *quota)
 /* A job that can only borrow needs no search if a less demanding one has just been refused. */
 static bool try_borrowing(struct candidates *candidates, struct job *job)
 {
+    struct pool *pool = candidates->pool;
+
     for (size_t i = candidates->refused_count; i-- > 0;) {
         const struct job *other = candidates->refused[i];
         bool may_have_own_cause = other->state.epoch || other->is_choosy;
@@ -188,8 +218,11 @@ static bool try_borrowing(struct candidates *candidates, struct job *job)
             promises_bind_at_least(candidates->core, job, other))
             return false;
     }
-    if (preemption_try(candidates->core, job))
+    if (preemption_try(candidates->core, job)) {
+        if (is_large(pool) && ++pool->borrowing.starts == LARGE_STARTS)
+            pause_borrowing(pool);
         return true;
+    }
     ARRAY_RESERVE(candidates->refused, candidates->refused_count, candidates->refused_capacity);
     candidates->refused[candidates->refused_count++] = job;
     return false;
@@ -228,7 +261,10 @@ static bool try_candidates(struct candidates *candidates, bool has_passed)
         return false;
     sort_stable(candidates->jobs, candidates->count, sizeof(struct job *), by_priority);
     forecast_forget(candidates->core->forecast);
-    for (size_t i = 0; i < candidates->count && !found; i++)
+    /* Only jobs that must borrow follow one that does. */
+    size_t most_refused = is_large(candidates->pool) ? TRIED_JOBS : SIZE_MAX;
+    for (size_t i = 0; i < candidates->count && !found && candidates->refused_count < most_refused;
+         i++)
         found = try_job(candidates, candidates->jobs[i], has_passed);
     forecast_forget(candidates->core->forecast);
     free(candidates->jobs);
@@ -241,16 +277,28 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
     struct candidates candidates = { .core = core,
                                      .pool = pool,
                                      .displacing = displacing_priorities(core),
-                                     .obtainable = UINT32_MAX };
+                                     .obtainable = UINT32_MAX,
+                                     .may_borrow = !is_borrowing_paused(pool) };
 
+    pool->borrowing.is_wanted = !candidates.may_borrow;
     if (pool->stopped)
         return false;
     sharing_reset_claims(core);
     add_queued(&candidates);
-    if (quotas_exist(core) && pool->queued > scheduler_count(pool->scheduler)) {
+    if (quotas_exist(core) && pool->queued > scheduler_count(pool->scheduler) &&
+        (candidates.may_borrow || candidates.displacing)) {
         candidates.free = schedule_widest(core, pool).free;
         if (candidates.free || candidates.displacing)
             quotas_each(core, add_parked, &candidates);
     }
-    return try_candidates(&candidates, has_passed);
+    if (try_candidates(&candidates, has_passed))
+        return true;
+    if (has_passed && candidates.has_borrowers && is_large(pool))
+        pause_borrowing(pool);
+    return false;
+}
+
+int64_t overtaking_next_us(const struct pool *pool)
+{
+    return pool->borrowing.is_wanted ? pool->borrowing.resume_us : INT64_MAX;
 }

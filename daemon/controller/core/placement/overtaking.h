@@ -7,6 +7,7 @@
 #define WAFERD_CORE_OVERTAKING_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct core;
 struct pool;
@@ -16,5 +17,8 @@ struct pool;
  * Call it before the scheduler's pass, so that free systems do not go to lower priorities first,
  * and again afterwards. Before the pass it skips queued jobs that fit on free systems. */
 bool overtake_one(struct core *core, struct pool *pool, bool has_passed);
+/* When the pool needs a pass because its last one came during a pause of borrowing, or INT64_MAX.
+ */
+int64_t overtaking_next_us(const struct pool *pool);
 
 #endif

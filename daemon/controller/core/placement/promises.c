@@ -21,8 +21,8 @@ enum { CHECKED_JOBS = 1000 }; /* from the head of a queue */
 struct comparison {
     struct lanes before, after;
     struct lane_shares shares;
-    bool replans;       /* existing reservations may move earlier */
-    int64_t horizon_us; /* starts from then on are not protected */
+    bool replans;              /* existing reservations may move earlier */
+    int64_t horizon_us;        /* starts from then on are not protected */
     const struct holes *holes; /* of `before`; NULL: unknown */
 };
 
@@ -69,8 +69,8 @@ static bool delays_in_pool(struct comparison *comparison, const struct pool *poo
          entry = scheduler_after(pool->scheduler, entry)) {
         if (awaits_claim(pool, entry))
             continue;
-        if (!reservations && entry->planned_us == INT64_MAX && entry->of_host && comparison->holes &&
-            !holes_may_fit(comparison->holes, entry))
+        if (!reservations && entry->planned_us == INT64_MAX && entry->of_host &&
+            comparison->holes && !holes_may_fit(comparison->holes, entry))
             continue;
         struct lane_demand demand = entry_demand(entry);
         struct lane_place before, after;

@@ -21,9 +21,10 @@ struct system;
 bool promises_allow_start(const struct core *core, const struct job *job,
                           struct system *const *systems, int64_t start_us);
 
-/* Whether a start of `job` must respect all that a start of `other` must, and takes at least as much
- * of each quota. Both are parked with a quota. */
-bool promises_bind_at_least(const struct core *core, const struct job *job, const struct job *other);
+/* Whether a start of `job` must respect all that a start of `other` must, and takes at least as
+ * much of each quota. Both are parked with a quota. */
+bool promises_bind_at_least(const struct core *core, const struct job *job,
+                            const struct job *other);
 
 /* A new time limit and deadline for a running job. */
 struct extension {

@@ -796,7 +796,7 @@ int64_t schedule_next(const struct core *core)
 
     for (size_t i = 0; i < core->pool_count && !core->journal_full; i++) {
         const struct pool *pool = &core->pools[i];
-        int64_t due_us = scheduler_next(pool->scheduler);
+        int64_t due_us = min_i64(scheduler_next(pool->scheduler), overtaking_next_us(pool));
         if (pool->turn_us < due_us)
             due_us = pool->turn_us;
         if (reorder_us(core, pool) < due_us)

@@ -519,6 +519,11 @@ struct pool {
     bool review_wanted;
     bool has_missed_system;   /* a failed system is no longer expected; its jobs need a review */
     uint32_t resting_systems; /* the most that a resting job needs here; see fallback/fallback.h */
+    struct borrowing {                 /* of quota, where overtaking.c rations it */
+        int64_t resume_us;             /* the end of the last pause */
+        unsigned starts;               /* since that pause began */
+        bool is_wanted;                /* a pass has come during it */
+    } borrowing;
     int64_t unpark_us;                 /* no obstacle of a parked job ends before then */
     uint64_t lacks;                    /* live: capabilities that some agent here lacks */
     size_t named;                      /* jobs that wait and name systems, or avoid some */
