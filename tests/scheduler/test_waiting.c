@@ -187,9 +187,11 @@ static struct waiting_filter invent_filter(struct queue *queue)
 /* The index of the first job from `at` on that fits, or the count. */
 static size_t next_fit(const struct queue *queue, size_t at, const struct waiting_filter *filter)
 {
-    while (at < queue->count && !waiting_fits(filter, queue->sorted[at]->entry.systems,
-                                              queue->sorted[at]->entry.limit_us))
-        at++;
+    for (; at < queue->count; at++) {
+        const struct schedule_entry *entry = &queue->sorted[at]->entry;
+        if (entry->chunk && waiting_fits(filter, entry->systems, entry->limit_us))
+            break;
+    }
     return at;
 }
 
@@ -203,7 +205,8 @@ static void check_find(struct queue *queue)
                      at < queue->count ? &queue->sorted[at]->entry : NULL);
 }
 
-/* As backfill does it: some of the jobs start, less room is left, and a start may ask questions. */
+/* As backfill does it: some of the jobs start, less room is left, and a start may ask questions
+ * or remove other jobs. */
 static void check_search(struct queue *queue, size_t at)
 {
     const struct waiting *waiting = &queue->scheduler->waiting;
@@ -215,6 +218,9 @@ static void check_search(struct queue *queue, size_t at)
         ck_assert_ptr_eq(waiting_search_next(&search, &filter), &queue->sorted[at]->entry);
         if (!below(queue, 8))
             toggle(queue, queue->sorted[at]);
+        struct pending *other = queue->sorted[below(queue, (int64_t)queue->count)];
+        if (!below(queue, 8) && other->entry.chunk && &other->entry != search.next)
+            toggle(queue, other);
         if (!below(queue, 8))
             filter.systems--;
         if (!below(queue, 8))

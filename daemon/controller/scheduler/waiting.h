@@ -117,7 +117,8 @@ struct waiting_search {
 struct waiting_search waiting_search_from(const struct waiting *waiting,
                                           const struct schedule_entry *first);
 void waiting_search_donep(struct waiting_search *search);
-/* The next entry that fits, or NULL. The caller may remove it, and may then narrow the filter. */
+/* The next entry that fits, or NULL. Between calls, the caller may remove any entry but `next`, and
+ * may narrow the filter. */
 struct schedule_entry *waiting_search_next(struct waiting_search *search,
                                            const struct waiting_filter *filter);
 
