@@ -295,7 +295,7 @@ ok "explain of what has ended has its cause and its attempts"
 cat >"$folder/plan" <<'END'
 --- plan
 plan:
-  explanation: {job: {id: 0, name: gpt, state: PENDING, pool: wafer, queue: wafer, systems: {requested: 1}}}
+  explanation: {job: {id: 0, name: gpt, state: PENDING, priority: 299, pool: wafer, queue: wafer, systems: {requested: 1}}}
   starts_now: true
   spec: {apiVersion: wafer/v1, kind: Job, name: gpt, systems: {count: 1, memory: 1.5T}}
   space: {checkpoints: 14, each_bytes: 28991029248, bytes: 405874409472}
@@ -314,7 +314,7 @@ ok "plan tells of memory in bytes, and what checkpoints will take"
 cat >"$folder/resume" <<'END'
 --- resume
 plan:
-  explanation: {job: {id: 7, name: gpt, state: RUNNING, pool: gpu, queue: gpu, systems: {requested: 1}}}
+  explanation: {job: {id: 7, name: gpt, state: RUNNING, priority: 299, pool: gpu, queue: gpu, systems: {requested: 1}}}
   starts_now: false
   spec: {apiVersion: wafer/v1, kind: Job, name: gpt}
   resumption: {job: 7, as_new_job: false, stops_attempt: true, from_job: 7, from_step: 300, steps_lost: 120, lost_s: 372, restart_s: 95, pool_classes: [public]}

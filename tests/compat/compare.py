@@ -31,7 +31,13 @@ def schema_losses(old, new, path, is_input):
     if new is None:
         yield f"{path}: removed"
         return
-    for key in sorted((old.keys() | new.keys()) - ANNOTATIONS):
+    if is_input and "type" in old and "anyOf" in new.keys() - old.keys():
+        for kind in sorted(as_set(old["type"])):
+            if all(any(schema_losses(old | {"type": kind}, one, path, is_input)) for one in new["anyOf"]):
+                yield f"{path}: no longer accepts {kind}"
+        return
+    unused = {"items"} if is_input and "array" not in as_set(old.get("type", "array")) else set()
+    for key in sorted((old.keys() | new.keys()) - ANNOTATIONS - unused):
         before, after, where = old.get(key), new.get(key), f"{path}.{key}"
         if before == after:
             continue
