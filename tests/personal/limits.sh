@@ -51,7 +51,7 @@ run 0 policy reload && first=$(batch -t 3:00:00 -n 4 -c 4) && second=$(start --q
     has_systems "$first" && has_systems "$third" && same "$(qos_of "$first") $(qos_of "$third")" 'long normal' &&
     waits_for "$second" QuotaUser '16 of 24 CPUs allowed for its user in QOS long are in use; the job needs 16 (quotas[2] of scheduling.yaml)' &&
     field "$second" .reason.est_start | grep -q T && run 0 show "$second" && out_has 'QOS long' &&
-    run 0 quota show && out_has 'in QOS long: 16 of 24 CPUs in use' && out_has 'the default QOS is normal, or else long' &&
+    run 0 quota show && grep -q 'in QOS long .* 16 of 24 *-$' "$folder/out" && out_has 'the default QOS is normal, or else long' &&
     run 2 run --plan --qos long -c 16 ./waits && out_has '16 of 24 CPUs in use'
 ok 'a limit on CPUs spans pools, and a long job gets the QOS long'
 "$ours/scontrol" update JobId="$second" QOS=normal && has_systems "$second" && same "$(qos_of "$second")" normal &&

@@ -126,6 +126,43 @@ static void cell_of_storage(struct table *table, const Wafer__Quota *quota)
                    quota->storage_bytes ? units_bytes(quota->storage_bytes).text : NULL);
 }
 
+/* The limits on running jobs that have a column only if some row has them. */
+static const char *const held_resources[][2] = {
+    { "nodes", "NODES" }, { "gpus", "GPUS" }, { "cpus", "CPUS" }, { "memory", "MEMORY" }
+};
+
+static const Wafer__Quota__Bound *held_limit(const Wafer__Quota *quota, const char *resource)
+{
+    for (size_t i = 0; i < quota->n_limits; i++)
+        if (strcmp(quota->limits[i]->measure, "held") == 0 &&
+            strcmp(quota->limits[i]->resource, resource) == 0)
+            return quota->limits[i];
+    return NULL;
+}
+
+static bool has_column(const Wafer__Quota *quota, const Wafer__Quota__Bound *limit)
+{
+    for (size_t i = 0; i < ELEMENTS(held_resources); i++)
+        if (held_limit(quota, held_resources[i][0]) == limit)
+            return true;
+    return false;
+}
+
+static void cell_of_held(struct table *table, const Wafer__Quota__Bound *limit)
+{
+    char used[DECIMAL_TEXT_SIZE], most[DECIMAL_TEXT_SIZE];
+
+    if (!limit) {
+        table_cell(table, STYLE_NONE, NULL);
+        return;
+    }
+    const char *unit = strcmp(limit->resource, "memory") == 0 ? "G" : "";
+    decimal_format(limit->used->micro / 10000 * 10000, used);
+    decimal_format(limit->max->micro / 10000 * 10000, most);
+    table_format(table, limit->used->micro >= limit->max->micro ? STYLE_BAD : STYLE_NONE,
+                 "%s%s of %s%s", used, unit, most, unit);
+}
+
 static void print_defaults(const struct command *command, const Wafer__Quota *quota, const char *name)
 {
     owned(buffer_done) struct buffer qos = BUFFER_EMPTY;
@@ -179,7 +216,7 @@ static void print_notes(const struct command *command, const Wafer__Quota *quota
         output_line(command, "%s %s: HOURS returns to 0 on %s", kind_name(quota), name,
                     quota->system_renewal);
     for (size_t i = 0; i < quota->n_limits; i++)
-        if (quota->limits[i]->note)
+        if (quota->limits[i]->note && !has_column(quota, quota->limits[i]))
             output_line(command, "%s %s: %s", kind_name(quota), name, quota->limits[i]->note);
     print_defaults(command, quota, name);
     if (quota->by_hand)
@@ -209,21 +246,31 @@ static const Wafer__Quota **rows_of(const Wafer__QuotaList *list)
 
 static void print_table(const struct command *command, const Wafer__QuotaList *list)
 {
-    const struct column columns[] = {
+    const struct column usual[] = {
         { "KIND", 0, 0, false },
         { "NAME", list->n_selective ? 0 : 8, 0, false }, /* a selector is never cut */
         { "SYSTEMS", 0, 0, true },
         { "RUNNING", 0, 0, true },   { "PENDING", 0, 0, true }, { "ARRAY", 0, 3, true },
         { "MAX LIMIT", 0, 2, true }, { "DEFAULT", 0, 4, true }, { "HOURS", 0, 1, true },
-        { "SPENT", 0, 1, true },     { "STORAGE", 0, 1, true },
+        { "SPENT", 0, 1, true },
     };
+    struct column columns[ELEMENTS(usual) + 1 + ELEMENTS(held_resources)];
     owned(free) const Wafer__Quota **rows = rows_of(list);
-    bool has_storage = false;
+    bool has_storage = false, has_held[ELEMENTS(held_resources)] = {};
+    size_t count = ELEMENTS(usual);
 
+    memcpy(columns, usual, sizeof(usual));
     for (size_t i = 0; i < list->n_items; i++)
         has_storage |= list->items[i]->storage_bytes || list->items[i]->has_storage_max_bytes;
-    owned(table_free) struct table *table =
-        table_new(columns, ELEMENTS(columns) - !has_storage, &command->out);
+    if (has_storage)
+        columns[count++] = (struct column){ "STORAGE", 0, 1, true };
+    for (size_t n = 0; n < ELEMENTS(held_resources); n++) {
+        for (size_t i = 0; rows[i]; i++)
+            has_held[n] |= held_limit(rows[i], held_resources[n][0]) != NULL;
+        if (has_held[n])
+            columns[count++] = (struct column){ held_resources[n][1], 0, 0, true };
+    }
+    owned(table_free) struct table *table = table_new(columns, count, &command->out);
 
     for (size_t i = 0; rows[i]; i++) {
         const Wafer__Quota *quota = rows[i];
@@ -244,6 +291,9 @@ static void print_table(const struct command *command, const Wafer__QuotaList *l
         cell_of_money(table, quota);
         if (has_storage)
             cell_of_storage(table, quota);
+        for (size_t n = 0; n < ELEMENTS(held_resources); n++)
+            if (has_held[n])
+                cell_of_held(table, held_limit(quota, held_resources[n][0]));
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     for (size_t i = 0; rows[i]; i++)
