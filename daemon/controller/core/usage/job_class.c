@@ -117,7 +117,7 @@ static struct job_class choose(const struct core *core, const struct class_reque
     uint32_t own = request->spec->priority ? request->spec->priority->value : 0;
     const struct qos *named = qos_find(&core->qos, spec_qos(core, request->spec));
 
-    if (named && named->priority == (own ?: named->priority))
+    if (named && named->priority == own) /* a request writes the priority of a QOS into the spec */
         return (struct job_class){ named->priority, named->name };
     /* No rule that selects by priority or QOS has a default for these. */
     const struct quota_party party =

@@ -619,6 +619,44 @@ static bool check_quotas(struct request *request, const struct candidate *job)
     return !worst;
 }
 
+/* Whether a QOS has a price or limits, and so is more than a name for a priority. */
+static bool qos_has_terms(const struct core *core)
+{
+    for (size_t i = 0; i < core->qos.count; i++)
+        if (core->qos.items[i].factor_micro != WEIGHT_ONE)
+            return true;
+    for (size_t i = 0; i < core->quota_policy.count; i++)
+        if (core->quota_policy.rules[i].only.qos.count)
+            return true;
+    return false;
+}
+
+/* Only an operator may give a job the advantages of one QOS on the terms of another. */
+static bool check_qos(struct request *request, const struct candidate *job)
+{
+    const struct core *core = request->core;
+    const struct job *previous = job->asked->previous;
+    const struct job_class class = job->party.class;
+    const struct qos *qos = qos_find(&core->qos, class.qos);
+    const struct object object = { .owner = job->party.uid, .project = job->spec->project };
+
+    if (!core->qos.count || rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object))
+        return true;
+    if (qos && job->spec->priority && class.priority < qos->priority)
+        refuse(request, job->id, "E_QUOTA", EX_DATAERR, "priority",
+               text_format("p%u is higher than the priority of the job's QOS, %s" HINT
+                           "omit the priority, or choose another QOS",
+                           priority_level(class.priority), qos->name));
+    else if (previous && job_has_systems(previous) && !(job->changed & USES_POOL) &&
+             qos != qos_find(&core->qos, job_class(core, previous).qos) && qos_has_terms(core))
+        refuse(request, job->id, "E_DENIED", EXIT_DENIED, "qos",
+               text_copy("only an operator can change the QOS of a running job" HINT
+                         "run 'wafer requeue --hold' first"));
+    else
+        return true;
+    return false;
+}
+
 /* A running job cannot wait for the quotas of its new terms, so they must have room now. A job
  * that moves gets those terms only after it has stopped. */
 static bool check_quota_room(struct request *request, const struct candidate *job)
@@ -855,6 +893,7 @@ static const struct {
     { check_host_paths, USES_FIXED },
     { check_fallback_size, USES_SYSTEMS_MIN },
     { check_webhooks, USES_PROJECT },
+    { check_qos, USES_PRIORITY },
     { check_quotas, USES_ANYTHING },
     { check_quota_room, USES_PRIORITY | USES_LIMIT },
     { check_snapshot_size, USES_FIXED },
