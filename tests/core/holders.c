@@ -609,8 +609,7 @@ static const char *check_limits(struct holders *holders, const struct holders_si
     static const char *const parties[] = { "user", "project", "queue" };
 
     for (size_t i = 0; i < rules->count; i++)
-        rule_foreach_limit(rules->items[i], limit)
-        {
+        rule_foreach_limit (rules->items[i], limit) {
             const struct scope scope = { site, rules->items[i], limit, &holder->who };
             double amount = limit->resource < RESOURCES && limit->most != NO_LIMIT
                                 ? excess_of(holders, &scope, record, before, holder)

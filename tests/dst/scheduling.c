@@ -64,8 +64,7 @@ static bool has_spent_budget(const struct audit *audit, const struct job *job)
 
     for (const struct quota_rule *rule = audit->quotas.items;
          rule < audit->quotas.items + audit->quotas.count; rule++)
-        rule_foreach_limit(rule, limit)
-        {
+        rule_foreach_limit (rule, limit) {
             if (limit->measure != MEASURE_USED || !is_selected(rule, job) ||
                 !is_counted(limit, job) ||
                 (job_holds_systems(job) &&
@@ -178,9 +177,10 @@ static bool has_quota(const struct audit *audit, const struct job *job)
 {
     for (const struct quota_rule *rule = audit->quotas.items;
          rule < audit->quotas.items + audit->quotas.count; rule++)
-        rule_foreach_limit(rule, limit) if (limit_delays(limit) && !limit_is_metered(limit) &&
-                                            is_selected(rule, job) && is_counted(limit, job) &&
-                                            !has_room(audit->core, rule, limit, job)) return false;
+        rule_foreach_limit (rule, limit)
+            if (limit_delays(limit) && !limit_is_metered(limit) && is_selected(rule, job) &&
+                is_counted(limit, job) && !has_room(audit->core, rule, limit, job))
+                return false;
     return true;
 }
 

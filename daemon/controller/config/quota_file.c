@@ -147,8 +147,7 @@ static void check_pools(const struct check *check)
     const struct quota_rule *rule = check->rule;
     bool follows_pools = false, limits_gpus = false;
 
-    rule_foreach_limit(rule, limit)
-    {
+    rule_foreach_limit (rule, limit) {
         follows_pools |= limit_follows_pools(limit);
         limits_gpus |= limit->resource == RESOURCE_GPUS;
         if (limit_is(limit, MEASURE_HELD, RESOURCE_SYSTEMS) ||
@@ -229,8 +228,7 @@ static void check_limits(const struct check *check)
 {
     const struct quota_rule *rule = check->rule;
 
-    rule_foreach_limit(rule, limit)
-    {
+    rule_foreach_limit (rule, limit) {
         const struct limit_text quantity = limit_quantity_text(limit, "the currency");
         if (limit->least > limit->most)
             REFUSE(check, "the minimum %s must not exceed the maximum", quantity.text);
@@ -295,8 +293,8 @@ static void warn_of_missing_defaults(struct findings *findings, const Wafer__Sch
     bool limits_memory = false, has_memory = false, selects_qos = false, has_qos = false;
 
     for (const struct quota_rule *rule = rules->items; rule < rules->items + rules->count; rule++) {
-        rule_foreach_limit(rule, limit) limits_memory |=
-            limit->resource == RESOURCE_MEMORY && !limit_is_on_one_job(limit);
+        rule_foreach_limit (rule, limit)
+            limits_memory |= limit->resource == RESOURCE_MEMORY && !limit_is_on_one_job(limit);
         has_memory |=
             rule->defaults.memory_bytes || rule_limit(rule, MEASURE_EACH, RESOURCE_MEMORY).least;
         selects_qos |= rule->only.qos.count > 0;

@@ -137,10 +137,10 @@ void classes_check_rules(const struct class_rules *rules, struct findings *findi
             buffer_append_text(&keys, ", only.qos");
         if (rule->defaults.qos.count)
             buffer_append_text(&keys, ", default.qos");
-        rule_foreach_limit(rule, limit) if (!can_apply(limit) &&
-                                            rule_limit_has_pool(rule, limit, rules->pool))
-            buffer_format(&keys, ", %s.%s", measure_key(limit->measure),
-                          resource_key(limit->resource));
+        rule_foreach_limit (rule, limit)
+            if (!can_apply(limit) && rule_limit_has_pool(rule, limit, rules->pool))
+                buffer_format(&keys, ", %s.%s", measure_key(limit->measure),
+                              resource_key(limit->resource));
         if (keys.length)
             findings_add(
                 findings, field,
@@ -273,8 +273,7 @@ bool classes_submit(struct classes *classes, size_t job)
     member->uses = memory_new((count + 1) * sizeof(struct use *));
     for (size_t i = 0; i < count; i++) {
         const struct use *use = member->uses[i] = use_of(classes, rules[i], asked);
-        rule_foreach_limit(rules[i], limit)
-        {
+        rule_foreach_limit (rules[i], limit) {
             int64_t amount = amount_of(use, limit, asked, member->priority);
             if (amount >= 0 && rule_limit_has_pool(rules[i], limit, classes->rules->pool) &&
                 (amount < limit->least || amount > limit->most))

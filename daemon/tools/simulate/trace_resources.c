@@ -10,8 +10,9 @@ static bool rule_limits(const struct quota_rule *rule, enum resource resource, c
     if ((rule->kind == QUOTA_QUEUE && !rule->every && strcmp(rule->name, pool) != 0) ||
         !names_allow(&rule->only.pools, pool))
         return false;
-    rule_foreach_limit(rule, limit) if (limit->resource == resource &&
-                                        rule_limit_has_pool(rule, limit, pool)) return true;
+    rule_foreach_limit (rule, limit)
+        if (limit->resource == resource && rule_limit_has_pool(rule, limit, pool))
+            return true;
     return false;
 }
 

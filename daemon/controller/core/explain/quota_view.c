@@ -57,11 +57,10 @@ void view_queue_limits(const struct pool *pool, Wafer__Queue *ret)
     SET_QUEUE_LIMITS(ret, &scope);
     if (scope.rule->defaults.memory_bytes)
         SET(ret, memory_default_bytes, scope.rule->defaults.memory_bytes);
-    scope_foreach_limit(
-        &scope, pool,
-        limit) if ((limit->resource == RESOURCE_NODES || limit->resource == RESOURCE_SYSTEMS) &&
-                   (limit->measure == MEASURE_EACH || limit->measure == MEASURE_HELD)) most =
-        min_i64(most, limit->most);
+    scope_foreach_limit (&scope, pool, limit)
+        if ((limit->resource == RESOURCE_NODES || limit->resource == RESOURCE_SYSTEMS) &&
+            (limit->measure == MEASURE_EACH || limit->measure == MEASURE_HELD))
+            most = min_i64(most, limit->most);
     if (fewest)
         SET(ret, job_nodes_min, (uint32_t)fewest);
     if (most != NO_LIMIT)
@@ -287,7 +286,9 @@ Wafer__Quota *view_quota(const struct core *core, const struct quota_scope *scop
     set_defaults(&rule->defaults, view);
     if (scope->kind != QUOTA_QUEUE)
         APPEND_NAMES(view, pools, rule->pools);
-    rule_foreach_limit(rule, limit) if (is_shown(scope, limit)) add_limit(core, scope, limit, view);
+    rule_foreach_limit (rule, limit)
+        if (is_shown(scope, limit))
+            add_limit(core, scope, limit, view);
     if (rule->only.text) {
         view->only = view_only(&rule->only);
         SET(view, rule, rule->index);

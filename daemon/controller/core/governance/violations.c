@@ -324,11 +324,11 @@ static void find_in_pool(const struct core *core, const struct proposal *proposa
     const struct quota_party before = proposal->job ? job_party(core, proposal->job) : party;
     const struct demand demand = demand_for(core, &proposal->pools[use]);
 
-    party_foreach_scope(core, &party, each)
-    {
+    party_foreach_scope (core, &party, each) {
         bool is_entered = !proposal->job || !scope_selects(&each.scope, &before);
         const struct trial trial = { core, proposal, use, &each.scope, &demand, is_entered, list };
-        scope_foreach_limit(&each.scope, party.pool, limit) find_in_limit(&trial, limit);
+        scope_foreach_limit (&each.scope, party.pool, limit)
+            find_in_limit(&trial, limit);
     }
 }
 

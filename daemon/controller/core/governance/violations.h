@@ -69,7 +69,7 @@ struct proposal {
     bool asks_of_rights; /* judge `rights` alone, whatever groups the core knows */
 
     struct pool_demand pools[POOL_USES];
-    int64_t limit_us, grace_us; /* 0: not checked */
+    int64_t limit_us, grace_us;  /* 0: not checked */
     struct additions *additions; /* if set, violations_find() adds this job to them */
     /* For replicas, `jobs` are the wanted totals, which include the replicas of `service`. */
     bool counts_replicas;

@@ -41,7 +41,8 @@ struct quota_defaults quotas_defaults(const struct core *core, const struct quot
 {
     struct quota_defaults defaults = QUOTA_DEFAULTS_NONE;
 
-    party_foreach_scope(core, party, each) quota_defaults_add(&defaults, each.scope.rule);
+    party_foreach_scope (core, party, each)
+        quota_defaults_add(&defaults, each.scope.rule);
     return defaults;
 }
 
@@ -56,9 +57,10 @@ enum fit { FIT_NONE, FIT_REJECTED, FIT_SPENT, FIT_ADMITTED, FIT_KEPT };
 
 static bool is_spent(const struct core *core, const struct quota_party *party)
 {
-    party_foreach_scope(core, party, each) scope_foreach_limit(
-        &each.scope, party->pool, limit) if (limit->measure == MEASURE_USED &&
-                                             meter_is_spent(core, &each.scope, limit)) return true;
+    party_foreach_scope (core, party, each)
+        scope_foreach_limit (&each.scope, party->pool, limit)
+            if (limit->measure == MEASURE_USED && meter_is_spent(core, &each.scope, limit))
+                return true;
     return false;
 }
 

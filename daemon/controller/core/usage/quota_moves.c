@@ -61,14 +61,13 @@ bool quotas_accept_now_as(const struct core *core, const struct job *job, const 
     const struct quota_party before = job_party(core, job);
     const struct quota_party after = { before.uid, before.project, pool, class };
 
-    party_foreach_scope(core, &after, each)
-    {
+    party_foreach_scope (core, &after, each) {
         if (scope_selects(&each.scope, &before))
             continue;
         const struct demand demand = demand_of_class(job, pool, class, systems);
-        scope_foreach_limit(&each.scope, pool,
-                            limit) if (!has_room(core, &each.scope, limit, &demand,
-                                                 job_quota_limit_us(job))) return false;
+        scope_foreach_limit (&each.scope, pool, limit)
+            if (!has_room(core, &each.scope, limit, &demand, job_quota_limit_us(job)))
+                return false;
     }
     return quotas_accept_as(core, job, pool, class, systems);
 }
@@ -94,16 +93,16 @@ uint32_t quotas_most_systems(const struct job *job, const struct pool *pool, uin
 
     party.class = job_class_in(core, job, pool);
     party.pool = pool;
-    party_foreach_scope(core, &party, each) scope_foreach_limit(&each.scope, pool, limit)
-    {
-        if (limit->resource >= RESOURCES || !(limits_size(limit) || limit_is_on_one_job(limit)))
-            continue;
-        for (; systems; systems--) {
-            const struct demand demand = demand_of_class(job, pool, party.class, systems);
-            if (demand_amount(&demand, limit, job_quota_limit_us(job)) <= limit->most)
-                break;
+    party_foreach_scope (core, &party, each)
+        scope_foreach_limit (&each.scope, pool, limit) {
+            if (limit->resource >= RESOURCES || !(limits_size(limit) || limit_is_on_one_job(limit)))
+                continue;
+            for (; systems; systems--) {
+                const struct demand demand = demand_of_class(job, pool, party.class, systems);
+                if (demand_amount(&demand, limit, job_quota_limit_us(job)) <= limit->most)
+                    break;
+            }
         }
-    }
     return systems;
 }
 
@@ -183,11 +182,9 @@ char *quotas_change_refusal(const struct core *core, const struct running_change
     const struct quota_party after = { before.uid, before.project, before.pool, change->class };
     bool is_longer = change->limit_us > job_quota_limit_us(change->job);
 
-    party_foreach_scope(core, &after, each)
-    {
+    party_foreach_scope (core, &after, each) {
         bool is_entered = !scope_selects(&each.scope, &before);
-        scope_foreach_limit(&each.scope, after.pool, limit)
-        {
+        scope_foreach_limit (&each.scope, after.pool, limit) {
             if (!is_entered && !(is_longer && limit->measure == MEASURE_HELD_HOURS))
                 continue;
             owned(free) char *why = lack_of_room(core, &each.scope, limit, change);

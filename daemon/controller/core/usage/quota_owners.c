@@ -214,8 +214,9 @@ static void class_add_scope(struct core *core, struct quota_class *class, struct
     class->grace_max_us =
         min_i64(class->grace_max_us, rule_limit(rule, MEASURE_EACH, RESOURCE_GRACE).most);
     class->limits_time |= rule_limit(rule, MEASURE_EACH, RESOURCE_TIME).most != NO_LIMIT;
-    rule_foreach_limit(rule, limit) class->limits_time |=
-        limit->measure == MEASURE_EACH_HOURS || limit->measure == MEASURE_HELD_HOURS;
+    rule_foreach_limit (rule, limit)
+        class->limits_time |=
+            limit->measure == MEASURE_EACH_HOURS || limit->measure == MEASURE_HELD_HOURS;
     for (struct quota *quota = first_of_scope(owner, rule) ?: add_scope(core, owner, rule);
          quota && quota->scope.rule == rule; quota = quota->next) {
         if (!scope_counts_pool(&quota->scope, quota->limit, class->pool))
@@ -242,7 +243,7 @@ static void class_add(struct core *core, struct account *account, struct job_cla
         .all = NEW(struct quota *),
         .limiting = NEW(struct quota *),
     };
-    party_foreach_scope(core, &party, each)
+    party_foreach_scope (core, &party, each)
         class_add_scope(core, class, account->owners[each.scope.kind].owner, each.scope.rule);
 }
 
@@ -327,9 +328,10 @@ void quotas_renew(struct core *core)
 static bool depends_on_hosts(const struct quota_policy *policy)
 {
     for (size_t i = 0; i < policy->count; i++)
-        rule_foreach_limit(&policy->rules[i], limit) if (limit->resource != RESOURCE_SYSTEMS &&
-                                                         limit->resource < RESOURCE_JOBS &&
-                                                         !limit_is_metered(limit)) return true;
+        rule_foreach_limit (&policy->rules[i], limit)
+            if (limit->resource != RESOURCE_SYSTEMS && limit->resource < RESOURCE_JOBS &&
+                !limit_is_metered(limit))
+                return true;
     return false;
 }
 

@@ -43,8 +43,9 @@ static void resolve_pools(struct quota_rule *rule, const char *pool)
 {
     size_t count = 0;
 
-    rule_foreach_limit(rule, limit) if (rule_limit_has_pool(rule, limit, pool))
-        rule->limits[count++] = *limit;
+    rule_foreach_limit (rule, limit)
+        if (rule_limit_has_pool(rule, limit, pool))
+            rule->limits[count++] = *limit;
     rule->limit_count = count;
     rule->pools = (struct strings){};
 }

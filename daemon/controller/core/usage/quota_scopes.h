@@ -61,10 +61,9 @@ bool scope_counts_pool(const struct quota_scope *scope, const struct limit *limi
                        const struct pool *pool);
 /* Visit those limits. */
 #define scope_foreach_limit(scope, pool, each)                                                     \
-    rule_foreach_limit((scope)->rule, each) if (!scope_counts_pool(scope, each, pool))             \
-    {                                                                                              \
-    }                                                                                              \
-    else
+    rule_foreach_limit ((scope)->rule, each)                                                       \
+        if (!scope_counts_pool(scope, each, pool)) {                                               \
+        } else
 
 /* "its user", "queue gpu", "project nlp at p1 in pool gpu". The caller frees it. */
 char *quota_subject(const struct quota_scope *scope);

@@ -173,8 +173,7 @@ char *storage_refusal(const struct core *core, const struct quota_party *party, 
     if (core->shortage.has_holder && core->shortage.uid == party->uid)
         return text_copy("the snapshot does not fit: this user holds the most in the vault, which "
                          "is nearly full" HINT FREE_STORAGE);
-    party_foreach_scope(core, party, each)
-    {
+    party_foreach_scope (core, party, each) {
         if (bytes <= bytes_left(core, &each.scope))
             continue;
         owned(free) char *whose = quota_subject(&each.scope),
