@@ -57,7 +57,8 @@ static bool is_no_worse(int64_t value, const int64_t *before, int64_t least, int
 static int64_t count_jobs(const struct world *world, const struct quota_rule *rule, uid_t uid,
                           bool only_pending, const char *service)
 {
-    size_t count = 0, cursor = 0;
+    int64_t count = 0;
+    size_t cursor = 0;
 
     for (const struct ledger_job *job; (job = map_next(&world->controller.ledger.jobs, &cursor));) {
         const struct terms terms = terms_of(job->state, job->terms);

@@ -104,7 +104,7 @@ static int64_t price_of(const struct pool *pool, const struct demand *demand, in
         __int128 product = (__int128)pool->prices[resource] * demand_use(demand, resource, HOUR_US);
         most = product > most ? product : most;
     }
-    int64_t price_micro = saturate(most / HOUR_US / (demand->of[RESOURCE_SYSTEMS] ?: 1));
+    int64_t price_micro = saturate(most / (int64_t)HOUR_US / (demand->of[RESOURCE_SYSTEMS] ?: 1));
     return saturate((__int128)price_micro * factor_micro / WEIGHT_ONE);
 }
 

@@ -58,8 +58,8 @@ struct quota_rules {
 };
 
 #define rule_foreach_limit(rule, each)                                                             \
-    for (const struct limit *each = (rule)->limits; each < (rule)->limits + (rule)->limit_count;   \
-         each++)
+    for (const struct limit *(each) = (rule)->limits;                                              \
+         (each) < (rule)->limits + (rule)->limit_count; (each)++)
 
 /* The rule's limit, or limit_open(). */
 struct limit rule_limit(const struct quota_rule *rule, enum measure measure,

@@ -52,7 +52,7 @@ struct scope_walk {
 bool scope_walk_next(struct scope_walk *walk);
 /* Visit the scopes that select the party, as `each.scope`. */
 #define party_foreach_scope(core_, party_, each)                                                   \
-    for (struct scope_walk each = { .core = (core_), .party = (party_) }; scope_walk_next(&each);)
+    for (struct scope_walk each = { .core = (core_), .party = (party_) }; scope_walk_next(&(each));)
 
 bool scope_selects(const struct quota_scope *scope, const struct quota_party *party);
 /* Whether a limit of the scope counts the jobs that the scope selects in `pool`, which may be NULL.

@@ -175,12 +175,12 @@ static void read_budget(struct reading *reading, const Wafer__Budget *budget)
 
 static void read_short_keys(struct reading *reading, const Wafer__QuotaRule *keys)
 {
-#define COUNT(key)         #key, keys->has_##key, keys->key
-#define VALUE(key, member) #key, keys->key != NULL, keys->key ? keys->key->member : 0
+#define COUNT(key)         #key, keys->key, keys->has_##key
+#define VALUE(key, member) #key, keys->key ? keys->key->member : 0, keys->key != NULL
     const struct {
         const char *key;
-        bool is_set;
         int64_t amount;
+        bool is_set;
         enum measure measure;
         enum resource resource;
         enum bound bound;
