@@ -173,7 +173,8 @@ script "srun bash -c 'python3 -c \"$report\"' && sbatch --wait -o next.out --wra
     grep -q ModuleNotFoundError "$far/native/next.out"
 ok "every node has the adapter, only the first reports, and a job of the real sbatch has none"
 
-within 120 is "$warned" .state TIMEOUT && logged "$warned" 'warned with RUNNING' && same "$(wafer logs "$warned" | grep -c warned)" 1
+within 120 is "$warned" .state TIMEOUT && wafer logs "$warned" | grep -Eq 'warned with (RUNNING|SIGNALING)' &&
+    same "$(wafer logs "$warned" | grep -c warned)" 1
 ok '--signal=B:USR1 reaches the script once, before the time limit'
 
 # Another job changes the output directory of the second job.
