@@ -33,7 +33,7 @@ static struct quota_rules plain_quotas(const struct world *world)
 {
     static struct quota_rule rule;
     size_t which = world->seed / 5 % 4;
-    bool few_may_wait = world->seed / 17 % 4 == 3; /* the others are told to come again */
+    bool few_may_wait = world->seed / 17 % 4 == 3; /* further submissions are refused */
     bool has_window = !few_may_wait && which == 2 && !world->controller.relaxed;
 
     rule.kind = QUOTA_USER;
