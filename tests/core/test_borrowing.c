@@ -21,7 +21,8 @@ static struct scenario *site_new(unsigned gpu_systems, unsigned dormant_jobs)
         buffer_format(&line, "0s up link=%u host=h%u pool=gpu systems=", first + 2, first);
         for (unsigned i = first; i < first + HOST_SYSTEMS; i++)
             buffer_format(&line, "g%u,", i);
-        scenario_run(scenario, buffer_text(&line));
+        owned(free) char *text = buffer_text(&line);
+        scenario_run(scenario, text);
     }
     scenario_run(scenario, "0s quotas user:every=s6");
     scenario_run(scenario, "0s submit systems.count=3 limit=10h uid=1001");
