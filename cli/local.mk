@@ -49,6 +49,8 @@ libcli_a_SOURCES = \
   cli/cmd/in_place/remote.c cli/cmd/in_place/remote.h \
   cli/cmd/jobs/change.c \
   cli/cmd/jobs/diff.c \
+  cli/cmd/jobs/changed_lines.c cli/cmd/jobs/changed_lines.h \
+  cli/cmd/jobs/code_diff.c cli/cmd/jobs/code_diff.h \
   cli/cmd/jobs/edited_code.c cli/cmd/jobs/edited_code.h \
   cli/cmd/jobs/events.c \
   cli/cmd/jobs/exec.c \

@@ -114,7 +114,9 @@ const struct verb verbs[] = {
       "sum system-hours, utilisation and cost",
       "The period is in whole days of UTC, by default the last 30.\n", .run = run_usage },
     { NULL, "diff", "A B", 2, 2, FLAG_LIST(FLAG_ONLY, FLAG_EQUAL), "compare two jobs",
-      "Exits with 1 if the jobs differ.\n", .run = run_diff, .traits = VERB_IS_PAGED },
+      "Shows the changed lines of their code and settings. Exits with 1 if the jobs\n"
+      "differ, and with 2 if only their code may differ but cannot be compared.\n",
+      .run = run_diff, .traits = VERB_IS_PAGED },
     { NULL, "wait", "[ID...]", 0, ANY_NUMBER,
       FLAG_LIST(FILTER_FLAGS, FLAG_ALL, FLAG_ANY, FLAG_FAIL_ON_HOLD, FLAG_PROPAGATE_EXIT, FLAG_NAMED),
       "wait for jobs to end",

@@ -227,7 +227,7 @@ const struct flag flags[FLAGS] = {
     [FLAG_ON_SYSTEM] = { "system", 0, "SYSTEM",
                          .summary = "list every reason why the job is not running on SYSTEM" },
     [FLAG_ONLY] = { "only", 0, "SECTION",
-                    .summary = "compare only spec, data, env, metrics or cost" },
+                    .summary = "compare only spec, data, env, code, metrics or cost" },
     [FLAG_EQUAL] = { "all", 0, NULL, .summary = "include values that are equal" },
     [FLAG_CONFIG] = { "config", 0, "FILE",
                       .summary = "controller configuration file (default: the installed one)" },

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Verbs that explain, compare, change and report: what is asked of the controller, and shown.
 . "${top_srcdir:?}/tests/cli/lib.sh"
-plan 37
+plan 41
 
 # ---- update ----
 
@@ -340,9 +340,9 @@ ok "fallback --plan tells how long what is lost took"
 pair() { # of the second job: LIMIT TOKENS
     cat <<END
 --- show
-show: {job: {id: 7, name: gpt, state: SUCCEEDED, progress: {step: 100, tokens_per_s: 51200}, cost: {amount: "354.67", currency: EUR}}, spec: {apiVersion: wafer/v1, kind: Job, name: gpt, limit: 12h, data: {inputs: [{id: corpus-v2}]}, program: {env: {SEED: "1"}}}}
+show: {job: {id: 7, name: gpt, state: SUCCEEDED, code_copies: "", progress: {step: 100, tokens_per_s: 51200}, cost: {amount: "354.67", currency: EUR}}, spec: {apiVersion: wafer/v1, kind: Job, name: gpt, limit: 12h, data: {inputs: [{id: corpus-v2}]}, program: {env: {SEED: "1"}}}}
 --- show
-show: {job: {id: 8, name: gpt, state: SUCCEEDED, progress: {step: 100, tokens_per_s: $2}, cost: {amount: "354.67", currency: EUR}}, spec: {apiVersion: wafer/v1, kind: Job, name: gpt, limit: $1, data: {inputs: [{id: corpus-v2}]}, program: {env: {SEED: "1"}}}}
+show: {job: {id: 8, name: gpt, state: SUCCEEDED, code_copies: "", progress: {step: 100, tokens_per_s: $2}, cost: {amount: "354.67", currency: EUR}}, spec: {apiVersion: wafer/v1, kind: Job, name: gpt, limit: $1, data: {inputs: [{id: corpus-v2}]}, program: {env: {SEED: "1"}}}}
 END
 }
 pair 1d 49800 >"$folder/other"
@@ -366,5 +366,22 @@ ok "diff --only looks at one section; --all shows what is equal"
 run other diff 7 8 --only cost -o json
 exits 0 && [ "$(jq -c '[.schema, .a, .b, .different, .equal]' "$folder/out")" = '["wafer.diff/v1",7,8,0,2]' ]
 ok "diff -o json counts"
+
+copies() { # the fields of two ended jobs
+    for fields in "id: 7, $1" "id: 8, $2"; do
+        echo "--- show
+show: {job: {$fields, state: SUCCEEDED, started_at: \"2026-01-15T09:00:00Z\", ended_at: \"2026-01-15T10:00:00Z\"}, spec: {apiVersion: wafer/v1, kind: Job, name: x, program: {command: [x]}}}"
+    done >"$folder/copies"
+    run copies diff 7 8
+}
+far="uid: $(id -u), code_copies: \"far:$folder/.code/0000000000000001"
+copies "$far\"" "$far\"" && exits 0 && copies "$far.partial\"" "$far.partial\"" && exits 2 && grep -q 'more files than Waferd watches' "$folder/out"
+ok "diff knows equal code without its copies, unless the search has reached a limit"
+copies "$far\"" "${far%1}2\"" && exits 2 && grep -q "^code  not compared: the copies of job 7 are in $folder/.code on host far" "$folder/out"
+ok "diff names the host that has the copies"
+copies "uid: 0" "$far\"" && exits 2 && grep -q '^code  not compared: job 7 has no record of its code' "$folder/out"
+ok "a job of an older release does not count as equal"
+copies "uid: 4242, code_copies: \"far:$folder/.code/0000000000000002\"" "$far\"" && exits 2 && grep -q 'only the owner of job 7' "$folder/out"
+ok "diff does not follow the path of another user's job"
 
 documents_match

@@ -1,7 +1,7 @@
 # tests/programs — real programs, from the command line. The longest come first.
 dist_check_SCRIPTS += tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
-  tests/programs/edits.sh tests/programs/run.sh tests/programs/moves.sh tests/programs/series.sh tests/programs/provenance.sh \
+  tests/programs/diff.sh tests/programs/edits.sh tests/programs/run.sh tests/programs/moves.sh tests/programs/series.sh tests/programs/provenance.sh \
   tests/programs/stops.sh tests/programs/background.sh tests/programs/names.sh tests/programs/pipeline.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/fetch.sh tests/programs/python_project.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \

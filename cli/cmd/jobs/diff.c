@@ -9,16 +9,19 @@
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/client/jobs/targets.h"
+#include "cli/cmd/jobs/changed_lines.h"
+#include "cli/cmd/jobs/code_diff.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
-#include "cli/spec/code/stored_code.h"
 #include "cli/text/units.h"
 #include "cli/view/output.h"
 #include "model/bind/bind.h"
 #include "model/files/data_state.h"
+#include "model/message.h"
 #include "model/rerun_labels.h"
 
-#define SECTIONS (WAFER__DIFFERENCE__SECTION__cost + 1)
+#define SECTIONS    (WAFER__DIFFERENCE__SECTION__code + 1)
+#define SCRIPT_PATH "spec.program.script"
 
 /* One value of a job. */
 struct leaf {
@@ -112,8 +115,8 @@ static void compare(const struct leaf *a, const struct leaf *b, bool all,
         ret->different++;
     if (equal && !all)
         return;
-    Wafer__Difference *difference = ret->items[ret->n_items++] = NEW(Wafer__Difference);
-    wafer__difference__init(difference);
+    Wafer__Difference *difference = message_create(&wafer__difference__descriptor);
+    MESSAGE_APPEND(ret, items, difference);
     difference->section = either->section;
     difference->path = text_copy(either->path);
     difference->a = a ? text_copy(a->text) : NULL;
@@ -121,7 +124,13 @@ static void compare(const struct leaf *a, const struct leaf *b, bool all,
     difference->equal = equal;
 }
 
-/* `only` -1: every section. */
+/* `only` -1: every section. A batch script is code, and also a part of the job file. */
+static bool is_selected(const struct leaf *leaf, int only)
+{
+    return only < 0 || (int)leaf->section == only ||
+           (only == WAFER__DIFFERENCE__SECTION__code && strcmp(leaf->path, SCRIPT_PATH) == 0);
+}
+
 static void compare_all(struct leaves *a, struct leaves *b, int only, bool all,
                         Wafer__DifferenceList *ret)
 {
@@ -131,7 +140,6 @@ static void compare_all(struct leaves *a, struct leaves *b, int only, bool all,
         qsort(a->items, a->count, sizeof(*a->items), by_path);
     if (b->count > 1)
         qsort(b->items, b->count, sizeof(*b->items), by_path);
-    ret->items = memory_new((a->count + b->count) * sizeof(*ret->items) + 1);
     while (i < a->count || j < b->count) {
         const struct leaf *one = i < a->count ? &a->items[i] : NULL;
         const struct leaf *other = j < b->count ? &b->items[j] : NULL;
@@ -139,7 +147,7 @@ static void compare_all(struct leaves *a, struct leaves *b, int only, bool all,
 
         i += order <= 0;
         j += order >= 0;
-        if (only >= 0 && (int)(order <= 0 ? one : other)->section != only)
+        if (!is_selected(order <= 0 ? one : other, only))
             continue;
         compare(order <= 0 ? one : NULL, order >= 0 ? other : NULL, all, ret);
     }
@@ -161,6 +169,18 @@ static char *change_text(const Wafer__Difference *difference)
     return text_format("  (%+.1f%%)", ((double)b_micro / (double)a_micro - 1) * 100);
 }
 
+static void print_file(const struct command *command, const Wafer__DifferenceList *list,
+                       const Wafer__Difference *file)
+{
+    if (!file->a || !file->b)
+        output_line(command, "%s  only in job %" PRIu64, file->path, file->a ? list->a : list->b);
+    else
+        output_line(command, "%s  changed", file->path);
+    changed_lines_print(command, file->lines, file->n_lines);
+    if (file->omitted)
+        output_line(command, "    (not shown: %s)", file->omitted);
+}
+
 static void print_lines(const struct command *command, const Wafer__DifferenceList *list)
 {
     for (size_t i = 0; i < list->n_items; i++) {
@@ -170,10 +190,14 @@ static void print_lines(const struct command *command, const Wafer__DifferenceLi
 
         if (difference->equal)
             output_line(command, "%s  %s", difference->path, a);
+        else if (difference->section == WAFER__DIFFERENCE__SECTION__code || difference->n_lines)
+            print_file(command, list, difference);
         else
             output_line(command, "%s  %s %s %s%s", difference->path, a,
                         command->out.is_utf8 ? "\u2192" : "->", b ? b : "-", change);
     }
+    for (size_t i = 0; i < list->n_not_compared; i++)
+        output_line(command, "code  not compared: %s", list->not_compared[i]);
     if (command_has(command, FLAG_EQUAL))
         output_line(command, "different: %" PRIu64 ", equal: %" PRIu64, list->different,
                     list->equal);
@@ -189,8 +213,10 @@ static const char *section_name(Wafer__Difference__Section section)
         ->name;
 }
 
-static void print_plain(const Wafer__DifferenceList *list)
+static void print_plain(const struct command *command, const Wafer__DifferenceList *list)
 {
+    for (size_t i = 0; i < list->n_not_compared; i++)
+        message_note(command, "code not compared: %s", list->not_compared[i]);
     for (size_t i = 0; i < list->n_items; i++) {
         const Wafer__Difference *difference = list->items[i];
         struct record record = { 0 };
@@ -217,7 +243,7 @@ static int read_only(const struct command *command, int *ret)
     if (name && *ret < 0)
         return message_fail(
             command, EXIT_USAGE,
-            "--only: unknown section '%s'" HINT "use spec, data, env, metrics or cost", name);
+            "--only: unknown section '%s'" HINT "use spec, data, env, code, metrics or cost", name);
     return 0;
 }
 
@@ -225,7 +251,8 @@ static bool is_of_file(int section)
 {
     return section == WAFER__DIFFERENCE__SECTION__spec ||
            section == WAFER__DIFFERENCE__SECTION__data ||
-           section == WAFER__DIFFERENCE__SECTION__env;
+           section == WAFER__DIFFERENCE__SECTION__env ||
+           section == WAFER__DIFFERENCE__SECTION__code;
 }
 
 /* Nothing of it would look like a job file without anything in it. */
@@ -267,34 +294,21 @@ static int collect(const struct command *command, struct connection *connection,
     return 0;
 }
 
-static struct stored_code code_of(const struct leaves *leaves)
+static const char *script_of(const struct leaves *leaves)
 {
-    const Wafer__ShowResponse *show = leaves->shown->show;
-    const Wafer__Program *program = show->spec ? show->spec->program : NULL;
+    const Wafer__Program *program = leaves->shown->show->spec->program;
 
-    return (struct stored_code){ program ? program->snapshot : NULL, .job = show->job->id };
+    return program ? program->script : NULL;
 }
 
-static void add_of_code(void *userdata, const char *path, const char *in_a, const char *in_b)
+static void compare_code(const struct command *command, const struct leaves *a,
+                         const struct leaves *b, int only, Wafer__DifferenceList *list)
 {
-    struct leaves **both = userdata;
-
-    if (in_a)
-        add(both[0], WAFER__DIFFERENCE__SECTION__spec, text_format("snapshot/%s", path), in_a);
-    if (in_b)
-        add(both[1], WAFER__DIFFERENCE__SECTION__spec, text_format("snapshot/%s", path), in_b);
-}
-
-/* Add the files that differ between the jobs' snapshots. */
-static void collect_code(const struct command *command, struct leaves *a, struct leaves *b)
-{
-    owned(buffer_done) struct buffer archive_a = BUFFER_EMPTY, archive_b = BUFFER_EMPTY;
-    const struct stored_code one = code_of(a), other = code_of(b);
-
-    if (one.snapshot && other.snapshot &&
-        strcmp(one.snapshot->digest ?: "", other.snapshot->digest ?: "") != 0 &&
-        stored_code_try(command, one, &archive_a) && stored_code_try(command, other, &archive_b))
-        stored_code_compare(&archive_a, &archive_b, add_of_code, (struct leaves *[]){ a, b });
+    for (size_t i = 0; i < list->n_items && script_of(a) && script_of(b); i++)
+        if (strcmp(list->items[i]->path, SCRIPT_PATH) == 0 && !list->items[i]->equal)
+            code_diff_scripts(script_of(a), script_of(b), list->items[i]);
+    if (only < 0 || only == WAFER__DIFFERENCE__SECTION__code)
+        code_diff(command, a->shown->show, b->shown->show, list);
 }
 
 static Wafer__Response *ask_report(const struct command *command, const struct leaves *leaves)
@@ -385,13 +399,23 @@ static void collect_data(const struct command *command, struct leaves *a, struct
                                                                         other->datasets[j] });
 }
 
-static int print(const struct command *command, const Wafer__DifferenceList *list)
+static void print(const struct command *command, const Wafer__DifferenceList *list)
 {
     if (command->format == FORMAT_PLAIN)
-        print_plain(list);
+        print_plain(command, list);
     else if (!output_document(command, &list->base) && !command_has(command, FLAG_QUIET))
         print_lines(command, list);
-    return list->different ? EXIT_DIFFERENT : 0;
+}
+
+/* Two jobs that have not started have run no code that could differ. */
+static int exit_status(const struct leaves *a, const struct leaves *b, int only,
+                       const Wafer__DifferenceList *list)
+{
+    bool needs_code = only >= 0 || a->shown->show->job->started_at || b->shown->show->job->started_at;
+
+    if (list->different)
+        return EXIT_DIFFERENT;
+    return list->n_not_compared && needs_code ? EXIT_NOTHING_MATCHED : 0;
 }
 
 int run_diff(const struct command *command)
@@ -426,13 +450,14 @@ int run_diff(const struct command *command)
         drop_file(&a);
         drop_file(&b);
     }
-    if (!exit && (only < 0 || only == WAFER__DIFFERENCE__SECTION__spec))
-        collect_code(command, &a, &b);
     if (!exit && (only < 0 || only == WAFER__DIFFERENCE__SECTION__data))
         collect_data(command, &a, &b);
     if (!exit) {
         compare_all(&a, &b, only, command_has(command, FLAG_EQUAL), list);
-        exit = print(command, list);
+        if (has_file[0] && has_file[1])
+            compare_code(command, &a, &b, only, list);
+        print(command, list);
+        exit = exit_status(&a, &b, only, list);
     }
     wafer__difference_list__free_unpacked(list, NULL);
     return exit;

@@ -1,41 +1,33 @@
 #include "cli/cmd/jobs/edited_code.h"
 
-#include <string.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/memory.h"
-#include "cli/view/output.h"
+#include "cli/cmd/jobs/changed_lines.h"
 #include "cli/view/page.h"
 #include "code/code_edits.h"
-#include "io/process.h"
+#include "io/files.h"
 
-enum { DIFF_TIMEOUT_MS = 5000, DIFF_BYTES = 8 << 10, LINES_SHOWN = 40 };
+enum { LINES_SHOWN = 40 };
 
 static void print_edit(void *command, const struct code_edit *edit)
 {
-    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
-    const char *arguments[] = { "diff", "-NU1", "--", edit->copy, edit->path, NULL };
-    size_t count = 0;
+    owned(buffer_done) struct buffer before = BUFFER_EMPTY, now = BUFFER_EMPTY;
+    owned(strings_done) struct strings lines = {};
 
     if (edit->is_undone)
         return;
     page_field(command, "edited", edit->path);
-    if (!edit->copy)
+    if (!edit->copy || files_read_path(AT_FDCWD, edit->copy, WATCHED_FILE_BYTES, &before) < 0)
         return;
-    process_run(
-        &(struct process_options){ .arguments = (char **)arguments, .errors = PROCESS_DEV_NULL },
-        DIFF_TIMEOUT_MS, DIFF_BYTES, &output);
-    owned(free) char *text = buffer_text(&output);
-    for (char *rest = text, *line; (line = strsep(&rest, "\n")) && *line; count++) {
-        if (count == LINES_SHOWN) {
-            page_format(command, "", "the earlier version is %s", edit->copy);
-            return;
-        }
-        if (count >= 2) /* the first two lines name the files */
-            output_line(command, "    %s", line);
-    }
+    int r = files_read_path(AT_FDCWD, edit->path, WATCHED_FILE_BYTES, &now);
+    bool is_cut = (r < 0 && r != -ENOENT) || changed_lines_find(&before, &now, LINES_SHOWN, &lines);
+    changed_lines_print(command, lines.items, lines.count);
+    if (is_cut)
+        page_format(command, "", "the earlier version is %s", edit->copy);
 }
 
 void edited_code_print(const struct command *command, const Wafer__Job *job)

@@ -107,19 +107,37 @@ bool stored_code_try(const struct command *command, struct stored_code code, str
 struct contents {
     const struct buffer *archive;
     struct extraction extraction;
-    struct strings files; /* the path, a zero byte and the digest */
+    stored_file_fn each;
+    void *userdata;
 };
 
-static void add_file(void *userdata, const char *path, uint64_t bytes, const char *link)
+static void on_file(void *userdata, const char *path, uint64_t bytes, const char *link)
 {
     struct contents *self = userdata;
     size_t offset = self->extraction.fed_bytes;
 
     if (bytes <= self->archive->length - offset)
-        strings_add(&self->files,
-                    text_format("%s%c%016" PRIx64, path, '\0',
-                                link ? ~hash64(link, strlen(link))
-                                     : hash64(buffer_data(self->archive) + offset, bytes)));
+        self->each(self->userdata, path, buffer_data(self->archive) + offset, bytes, link);
+}
+
+void stored_code_each_file(const struct buffer *archive, stored_file_fn each, void *userdata)
+{
+    struct contents self = { .archive = archive, .each = each, .userdata = userdata };
+    struct diag diag;
+
+    extraction_init(&self.extraction, -1, false);
+    self.extraction.list = on_file;
+    self.extraction.userdata = &self;
+    extraction_feed(&self.extraction, buffer_data(archive), archive->length, &diag);
+    extraction_done(&self.extraction);
+}
+
+/* As the path, a zero byte and the digest. */
+static void add_file(void *files, const char *path, const uint8_t *bytes, size_t length,
+                     const char *link)
+{
+    strings_add(files, text_format("%s%c%016" PRIx64, path, '\0',
+                                   link ? ~hash64(link, strlen(link)) : hash64(bytes, length)));
 }
 
 static int by_path(const void *a, const void *b)
@@ -129,22 +147,17 @@ static int by_path(const void *a, const void *b)
 
 static struct strings list_files(const struct buffer *archive)
 {
-    struct contents self = { .archive = archive };
-    struct diag diag;
+    struct strings files = {};
 
-    extraction_init(&self.extraction, -1, false);
-    self.extraction.list = add_file;
-    self.extraction.userdata = &self;
-    extraction_feed(&self.extraction, buffer_data(archive), archive->length, &diag);
-    extraction_done(&self.extraction);
-    if (self.files.count)
-        qsort(self.files.items, self.files.count, sizeof(char *), by_path);
-    return self.files;
+    stored_code_each_file(archive, add_file, &files);
+    if (files.count)
+        qsort(files.items, files.count, sizeof(char *), by_path);
+    return files;
 }
 
-void stored_code_compare(const struct buffer *a, const struct buffer *b,
-                         void (*each)(void *, const char *, const char *, const char *),
-                         void *userdata)
+/* `each` gets a digest of each version of a path that differs, or NULL where it is missing. */
+static void compare(const struct buffer *a, const struct buffer *b,
+                    void (*each)(void *, const char *, const char *, const char *), void *userdata)
 {
     owned(strings_done) struct strings one = list_files(a), other = list_files(b);
 
@@ -179,7 +192,7 @@ void stored_code_warn_of_changes(const struct command *command, const Wafer__Cod
     struct strings names[2] = { { NULL, 0 }, { NULL, 0 } };
 
     if (stored_code_try(command, (struct stored_code){ earlier, .job = earlier->job }, &before))
-        stored_code_compare(&before, archive, note_change, names);
+        compare(&before, archive, note_change, names);
     size_t count = names[0].count + names[1].count;
     for (size_t i = 0; i < count && i < NAMES_MAX; i++)
         buffer_format(&list, "%s%s", i ? ", " : "",

@@ -22,12 +22,10 @@ int stored_code_export(const struct command *command, struct stored_code code,
  */
 bool stored_code_try(const struct command *command, struct stored_code code, struct buffer *ret);
 
-/* Call `each` for every path whose contents differ between two archives. It gets a short digest of
- * each version, or NULL where the path is missing. */
-void stored_code_compare(const struct buffer *a, const struct buffer *b,
-                         void (*each)(void *userdata, const char *path, const char *in_a,
-                                      const char *in_b),
-                         void *userdata);
+/* `bytes` points into the archive. `link` is NULL for a regular file. */
+typedef void (*stored_file_fn)(void *userdata, const char *path, const uint8_t *bytes,
+                               size_t length, const char *link);
+void stored_code_each_file(const struct buffer *archive, stored_file_fn each, void *userdata);
 /* Warn of the files in which `archive` differs from the snapshot of the job that it repeats. */
 void stored_code_warn_of_changes(const struct command *command, const Wafer__CodeSnapshot *earlier,
                                  const struct buffer *archive);

@@ -25,6 +25,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "code/code_edits.h"
+#include "code/code_store.h"
 #include "exec/environment/scratch.h"
 #include "exec/isolation/engines.h"
 #include "exec/isolation/gpu_test.h"
@@ -363,6 +364,18 @@ __attribute__((noreturn)) static void check_code(struct attempt *attempt, const 
     _exit(EX_OK);
 }
 
+/* A version that the agent has never heard of expires a day later than the others. */
+static bool discard_code(const struct attempt *attempt)
+{
+    const char *scratch = attempt->scratch_dir;
+    owned(free) char *store =
+        text_format("%.*s" CODE_STORE, (int)(basename(scratch) - scratch), scratch);
+
+    return code_store_discard(store, attempt->launch->discarded_code,
+                              attempt->launch->n_discarded_code,
+                              (int64_t)(CODE_DAYS + 1) * 24 * 60 * 60);
+}
+
 /* The owner may no longer have an account, or be allowed to run jobs. The files are removed with
  * the rights of that uid alone. */
 __attribute__((noreturn)) static void discard(struct attempt *attempt, const char *work)
@@ -373,9 +386,11 @@ __attribute__((noreturn)) static void discard(struct attempt *attempt, const cha
                                  .gid = group,
                                  .name = (char *)"",
                                  .groups = geteuid() == 0 ? &group : NULL };
-    bool is_removed = run_in_directory(attempt, &owner, work, false, scratch_discard);
+    bool is_of_code = attempt->launch->n_discarded_code;
+    bool is_removed =
+        run_in_directory(attempt, &owner, work, false, is_of_code ? discard_code : scratch_discard);
 
-    if (has_directory(attempt->launch->start, work, true))
+    if (!is_of_code && has_directory(attempt->launch->start, work, true))
         is_removed &= run_in_directory(attempt, &owner, work, true, scratch_discard);
     SET(&status, kept, WAFER__RUN_STATUS__KEPT__NOTHING);
     if (is_removed)

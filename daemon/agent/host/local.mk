@@ -14,6 +14,7 @@ libsim_a_SOURCES = \
   daemon/agent/host/programs/gpus.c \
   daemon/agent/host/programs/inbox.c \
   daemon/agent/host/programs/launch.c \
+  daemon/agent/host/programs/code_copies.c \
   daemon/agent/host/programs/leftovers.c \
   daemon/agent/host/programs/limit.c \
   daemon/agent/host/programs/log.c \

@@ -25,6 +25,8 @@ enum spool_file {
 
 /* How long a host keeps files that the vault lacks, after their job has ended. */
 #define UNSTORED_DAYS 7
+/* How long a host keeps the copies of code that no job has used since. */
+#define CODE_DAYS 30
 
 /* Set in every process of a job. Its value is the address for `wafer ckpt announce`. */
 #define CONTROL_VARIABLE "WAFER_CONTROL"

@@ -2,64 +2,57 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "code/code_store.h"
 #include "io/files.h"
 
-#define SECRET_NAMES "@(*.env|.env*|*.env.*|*secret*|*credential*)"
-enum { LIST_BYTES = 1 << 20 };
+enum { LIST_BYTES = 4 << 20 };
 
-static char *copy_path(const char *directory, uint64_t stamp, const char *path)
-{
-    return text_format("%s/%016" PRIx64 "-%.200s", directory, stamp, basename(path));
-}
-
-/* A task of an array is compared with another task, whose scratch directory may have the copy. */
-static void link_copy(const char *directory, const char *copy)
+/* A task of an array is compared with another task, which may have a store of its own. */
+static char *link_copy(const char *directory, uint64_t stamp)
 {
     owned(free) char *jobs = text_format("%s/../..", directory);
     DIR *list = opendir(jobs);
+    owned(free) char *other = NULL;
 
-    for (struct dirent *entry; list && (entry = readdir(list));) {
-        owned(free) char *other =
-            text_format("%s/" CODE_EDITS "/%s", entry->d_name, basename(copy));
-        if (linkat(dirfd(list), other, AT_FDCWD, copy, 0) == 0)
-            break;
+    if (!list)
+        return NULL;
+    for (struct dirent *entry; !other && (entry = readdir(list));) {
+        owned(free) char *store = text_format("%s/%s/" CODE_EDITS, jobs, entry->d_name);
+        other = code_store_find(store, stamp);
     }
-    if (list)
-        closedir(list);
+    closedir(list);
+    owned(free) char *copy = other ? text_format("%s/files/%s", directory, basename(other)) : NULL;
+    return copy && files_make_parents(AT_FDCWD, copy) == 0 && link(other, copy) == 0 ? TAKE(copy)
+                                                                                     : NULL;
 }
 
-void code_edits_write(const char *directory, const struct code_watch *watch)
+void code_edits_write(const char *directory, const char *store, const struct code_watch *watch)
 {
-    const struct replace_options options = { .no_sync = true };
     owned(free) char *list_path = text_format("%s/edited", directory);
     owned(buffer_done) struct buffer list = BUFFER_EMPTY;
 
     files_make_parents(AT_FDCWD, list_path);
     for (size_t i = 0; i < watch->count; i++) {
         const struct watched_file *file = &watch->files[i];
-        owned(free) char *copy = copy_path(directory, file->expected, file->path);
-        bool is_secret =
-            fnmatch(SECRET_NAMES, basename(file->path), FNM_EXTMATCH | FNM_CASEFOLD) == 0;
-        if (file->has_copy && !is_secret && access(copy, F_OK) < 0)
-            files_replace(AT_FDCWD, copy, buffer_data(&file->contents), file->contents.length,
-                          &options);
         if (!watched_file_is_edited(file))
             continue;
-        if (access(copy, F_OK) < 0)
-            link_copy(directory, copy);
+        owned(free) char *copy = code_store_find(store, file->expected);
+        if (!copy && strcmp(store, directory) == 0)
+            copy = link_copy(directory, file->expected);
         bool is_absolute = *file->path == '/';
         buffer_format(&list, "%016" PRIx64 " %s%s%s", file->expected,
                       is_absolute ? "" : watch->workdir, is_absolute ? "" : "/", file->path);
         buffer_append(&list, "", 1);
+        buffer_append(&list, copy ?: "", strlen(copy ?: "") + 1);
     }
-    files_replace(AT_FDCWD, list_path, buffer_data(&list), list.length, &options);
+    files_replace(AT_FDCWD, list_path, buffer_data(&list), list.length,
+                  &(struct replace_options){ .no_sync = true });
 }
 
 size_t code_edits_read(const char *directory,
@@ -71,12 +64,12 @@ size_t code_edits_read(const char *directory,
 
     if (files_read_path(AT_FDCWD, list_path, LIST_BYTES, &list) < 0)
         return 0;
-    buffer_append(&list, "\0", 2);
+    buffer_append(&list, "\0\0", 3);
     for (char *entry = (char *)buffer_data(&list), *path; *entry; entry += strlen(entry) + 1) {
         uint64_t stamp = strtoull(entry, &path, 16);
         path += strspn(path, " ");
-        owned(free) char *copy = copy_path(directory, stamp, path);
-        each(userdata, &(struct code_edit){ path, access(copy, R_OK) == 0 ? copy : NULL,
+        entry += strlen(entry) + 1;
+        each(userdata, &(struct code_edit){ path, access(entry, R_OK) == 0 ? entry : NULL,
                                             code_stamp_matches(stamp, path) });
         count++;
     }

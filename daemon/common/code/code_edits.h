@@ -1,8 +1,8 @@
-/* code_edits — keeps the earlier versions of a job's watched files, and a list of the edited ones.
+/* code_edits — lists the watched files of a job that have been edited.
  *
- * Both are in CODE_EDITS, within the job's scratch directory. Only the owner can read them, and
- * they are deleted with that directory. A copy is named by its stamp in hexadecimal, a dash and the
- * file's name. The list `edited` has a stamp, a space, an absolute path and a NUL for each file. */
+ * The list is `edited` in CODE_EDITS, within the job's scratch directory. For each file, it has the
+ * expected stamp in hexadecimal, a space, the absolute path and a NUL, and then the path of the
+ * earlier version in code_store.h, which may be empty, and a NUL. */
 #ifndef WAFERD_CODE_CODE_EDITS_H
 #define WAFERD_CODE_CODE_EDITS_H
 
@@ -10,8 +10,8 @@
 
 #define CODE_EDITS ".waferd-code"
 
-/* Write the list, and the copies that are missing. A failure only loses the changed lines. */
-void code_edits_write(const char *directory, const struct code_watch *watch);
+/* A failure only loses the changed lines. */
+void code_edits_write(const char *directory, const char *store, const struct code_watch *watch);
 
 struct code_edit {
     const char *path;

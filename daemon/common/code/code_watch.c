@@ -22,9 +22,8 @@
 #include "model/program_resources.h"
 #include "model/trainer/command_line.h"
 
-#define CONTENTS_MASK ((UINT64_C(1) << 24) - 1)
-#define SEARCH_US     (5 * SECOND_US)
-#define INSTALLED     "*/@(site-packages|dist-packages|.waferd)/*"
+#define SEARCH_US (5 * SECOND_US)
+#define INSTALLED "*/@(site-packages|dist-packages|.waferd)/*"
 #define OUTPUT_NAMES                                                                               \
     "*@(result|metric|log|state|stats|status|history|cache|progress|score|summary|pred)*.json"
 #define SETTINGS_NAMES "*@(param|conf|cfg|setting|option)*"
@@ -42,12 +41,17 @@ static const char *without_dots(const char *path)
 /* Never 0. */
 static uint64_t path_key(const char *path)
 {
-    return (hash64(path, strlen(path)) & INT64_MAX & ~CONTENTS_MASK) | UINT64_C(1) << 62;
+    return (hash64(path, strlen(path)) & INT64_MAX & ~STAMP_CONTENTS) | UINT64_C(1) << 62;
+}
+
+uint64_t code_contents_hash(const void *bytes, size_t length)
+{
+    return length ? hash64(bytes, length) : 0;
 }
 
 static uint64_t contents_hash(const struct buffer *contents)
 {
-    return contents->length ? hash64(buffer_data(contents), contents->length) & CONTENTS_MASK : 0;
+    return code_contents_hash(buffer_data(contents), contents->length) & STAMP_CONTENTS;
 }
 
 static char *absolute(const struct code_watch *watch, const char *path)
@@ -72,13 +76,13 @@ bool code_stamp_matches(uint64_t stamp, const char *path)
 
     return version_of(path) &&
            files_read_path(AT_FDCWD, path, WATCHED_FILE_BYTES, &contents) == 0 &&
-           contents_hash(&contents) == (stamp & CONTENTS_MASK);
+           contents_hash(&contents) == (stamp & STAMP_CONTENTS);
 }
 
 static struct watched_file *find(const struct code_watch *watch, uint64_t key)
 {
     for (size_t i = 0; i < watch->count; i++)
-        if ((watch->files[i].expected & ~CONTENTS_MASK) == key)
+        if ((watch->files[i].expected & ~STAMP_CONTENTS) == key)
             return &watch->files[i];
     return NULL;
 }
@@ -95,7 +99,7 @@ static struct watched_file *append(struct code_watch *watch, struct watched_file
 static struct watched_file *add_file(struct code_watch *watch, const char *path)
 {
     owned(free) char *whole = absolute(watch, path);
-    struct watched_file file = { .version = version_of(whole), .has_copy = true, .is_new = true };
+    struct watched_file file = { .version = version_of(whole), .is_new = true };
 
     if (!file.version || files_read_path(AT_FDCWD, whole, WATCHED_FILE_BYTES, &file.contents) < 0 ||
         (file.contents.length && memchr(buffer_data(&file.contents), 0, file.contents.length))) {
@@ -103,7 +107,8 @@ static struct watched_file *add_file(struct code_watch *watch, const char *path)
         return NULL;
     }
     file.path = text_copy(path);
-    file.stamp = file.expected = path_key(path) | contents_hash(&file.contents);
+    file.hash = code_contents_hash(buffer_data(&file.contents), file.contents.length);
+    file.stamp = file.expected = path_key(path) | (file.hash & STAMP_CONTENTS);
     return append(watch, file);
 }
 
@@ -223,7 +228,8 @@ static struct watched_file *watch_file(struct search *search, const char *path)
         return NULL;
     file->expected = earlier ? *earlier : file->stamp;
     file->is_new = !earlier;
-    file->has_copy = !watched_file_is_edited(file);
+    for (size_t i = 0; i < search->project->known.count; i++)
+        file->is_imported |= strcmp(search->project->known.items[i], path) == 0;
     return file;
 }
 
@@ -234,8 +240,9 @@ static int on_file(void *userdata, const char *given, char **ret_text)
     const char *path = without_dots(given);
     owned(free) char *whole = absolute(watch, path), *real = realpath(whole, NULL);
 
-    if (watch->count >= search->project->files_max || watch->bytes > WATCHED_BYTES ||
-        boottime_us() > search->deadline_us)
+    watch->is_partial |= watch->count >= search->project->files_max ||
+                         watch->bytes > WATCHED_BYTES || boottime_us() > search->deadline_us;
+    if (watch->is_partial)
         return 1;
     const struct watched_file *file =
         real && is_of_project(watch, real) && !is_excluded(search, real) ? watch_file(search, path)
@@ -367,7 +374,7 @@ static void resolve_directories(const struct code_watch *watch, const struct str
 
 static bool is_no_output(const struct watched_file *file, const void *outputs)
 {
-    return !map_get(outputs, file->expected & ~CONTENTS_MASK);
+    return !map_get(outputs, file->expected & ~STAMP_CONTENTS);
 }
 
 void code_watch_begin(struct code_watch *watch, const struct code_project *project)
@@ -388,7 +395,7 @@ void code_watch_begin(struct code_watch *watch, const struct code_project *proje
     if (!watch->workdir)
         return;
     for (size_t i = 0; i < project->earlier_count; i++)
-        map_put(&search.earlier, project->earlier[i] & INT64_MAX & ~CONTENTS_MASK,
+        map_put(&search.earlier, project->earlier[i] & INT64_MAX & ~STAMP_CONTENTS,
                 (void *)&project->earlier[i]);
     resolve_directories(watch, &project->excluded, &search.excluded);
     resolve_directories(watch, &project->datasets, &search.datasets);
@@ -441,7 +448,10 @@ const struct watched_file *code_watch_add(struct code_watch *watch, const char *
     const char *name = path_is_within(real, watch->workdir)
                            ? without_dots(real + strlen(watch->workdir) + 1)
                            : real;
-    return find(watch, path_key(name)) ? NULL : add_file(watch, name);
+    struct watched_file *file = find(watch, path_key(name)) ? NULL : add_file(watch, name);
+    if (file)
+        file->is_imported = true;
+    return file;
 }
 
 static bool is_old(const struct watched_file *file, const void *)
@@ -462,10 +472,8 @@ static bool exists(const struct watched_file *file, const void *)
 void code_watch_accept(struct code_watch *watch)
 {
     keep_if(watch, exists, NULL);
-    for (size_t i = 0; i < watch->count; i++) {
+    for (size_t i = 0; i < watch->count; i++)
         watch->files[i].expected = watch->files[i].stamp;
-        watch->files[i].has_copy = true;
-    }
 }
 
 bool code_watch_refresh(struct code_watch *watch)
@@ -480,7 +488,7 @@ bool code_watch_refresh(struct code_watch *watch)
         if (version == file->version)
             continue;
         if (version && files_read_path(AT_FDCWD, path, WATCHED_FILE_BYTES, &contents) == 0)
-            stamp = (file->expected & ~CONTENTS_MASK) | contents_hash(&contents);
+            stamp = (file->expected & ~STAMP_CONTENTS) | contents_hash(&contents);
         has_changed |= stamp != file->stamp;
         file->version = version;
         file->stamp = stamp;

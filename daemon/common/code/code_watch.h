@@ -11,6 +11,7 @@
 #include "base/strings.h"
 #include "job.pb-c.h"
 
+#define STAMP_CONTENTS ((UINT64_C(1) << 24) - 1) /* these bits are of code_contents_hash() */
 enum { WATCHED_FILES_MAX = 400, WATCHED_FILE_BYTES = 1 << 20, WATCHED_BYTES = 4 << 20 };
 
 struct watched_file {
@@ -18,7 +19,8 @@ struct watched_file {
     uint64_t stamp, expected; /* `stamp` is 0 if the file is gone */
     uint64_t version;         /* of its inode, size and times, when it was last read */
     struct buffer contents;   /* when the watch began */
-    bool has_copy;            /* `contents` has the expected stamp */
+    uint64_t hash;            /* of `contents` */
+    bool is_imported;         /* an adapter has named it */
     bool is_new;              /* the earlier stamps lack it */
 };
 
@@ -39,6 +41,7 @@ struct code_watch { /* zeroed: empty */
     struct watched_file *files;
     size_t count, capacity, bytes;
     char *workdir;
+    bool is_partial; /* a limit has left files out */
 };
 
 /* This reads the files, and gives up after five seconds. */
@@ -65,6 +68,7 @@ static inline bool watched_file_is_edited(const struct watched_file *file)
 }
 /* Such as "run.sh, c.yaml and 3 more", or NULL if no file is edited. The caller frees it. */
 char *code_watch_edited_names(const struct code_watch *watch);
+uint64_t code_contents_hash(const void *bytes, size_t length);
 /* Whether the file at `path` has the contents of `stamp`. */
 bool code_stamp_matches(uint64_t stamp, const char *path);
 

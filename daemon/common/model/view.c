@@ -150,6 +150,7 @@ void view_withhold(Wafer__Job *view, Wafer__Label__Level level)
         free(view->command[--view->n_command]);
     while (view->n_images > 0)
         free(view->images[--view->n_images]);
+    free(TAKE(view->code_copies));
     if (!results_are_classified(level))
         return;
     while (view->n_metrics > 0)

@@ -18,7 +18,8 @@ struct search {
 static bool visit_job(struct search *search, Wafer__Job *job)
 {
     core_relabel(search->daemon->core, job);
-    if (!job->n_command && !job->n_images && !results_are_classified(job->class_))
+    if (!job->n_command && !job->n_images && !job->code_copies &&
+        !results_are_classified(job->class_))
         return false;
     if (!search->has_rights)
         core_session_rights(search->daemon->core, search->reader, daemon_time_us(search->daemon),

@@ -12,6 +12,7 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "code/code_edits.h"
+#include "code/code_store.h"
 #include "exec/files/data_check.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -142,15 +143,14 @@ static const char *variable(void *userdata, const char *name)
                                                    : NULL;
 }
 
-static void begin_watch(struct inputs *self, const Wafer__Inputs *earlier)
+static void begin_watch(struct inputs *self, const Wafer__Inputs *earlier, const char *stamps)
 {
     const struct attempt *attempt = self->attempt;
     const Wafer__StartJob *start = attempt->launch->start;
     struct variables variables = { .attempt = attempt };
     struct code_project project = { attempt->spec, ".", variable, &variables,
                                     .files_max = WATCHED_FILES_MAX };
-    owned(free) uint64_t *submitted =
-        code_stamps_parse(start->submitted_code ?: "", &project.earlier_count);
+    owned(free) uint64_t *submitted = code_stamps_parse(stamps, &project.earlier_count);
 
     project.earlier = submitted;
     if (earlier) {
@@ -186,6 +186,45 @@ static bool may_record_names(const struct attempt *attempt)
     return !attempt->launch->start->classified && !attempt->launch->start->confinement;
 }
 
+/* Protected code goes with the scratch directory, and a Slurm node has no agent to delete it later.
+ */
+static char *store_of(const struct inputs *self)
+{
+    const struct attempt *attempt = self->attempt;
+    const char *scratch = attempt->scratch_dir;
+
+    if (!may_record_names(attempt) || attempt->launch->in_slurm || attempt->launch->run_dir)
+        return text_copy(self->edits_dir);
+    return text_format("%.*s" CODE_STORE, (int)(basename(scratch) - scratch), scratch);
+}
+
+static bool has_lasting_store(const struct inputs *self)
+{
+    return self->store && strcmp(self->store, self->edits_dir) != 0;
+}
+
+static void store_copies(struct inputs *self)
+{
+    if (self->version)
+        self->added_bytes += code_store_add(self->store, &self->watch);
+    self->is_due_to_store = false;
+}
+
+/* A store of the job's own is written only once the job has lasted, because nobody shares it. */
+static void name_copies(struct inputs *self)
+{
+    self->version = code_store_version_of(&self->watch);
+    owned(free) char *place =
+        self->version ? text_format("%s:%s/%016" PRIx64 "%s", self->attempt->host, self->store,
+                                    self->version, self->watch.is_partial ? CODE_PARTIAL : "")
+                      : text_copy("");
+    free(self->report.code_copies);
+    self->report.code_copies = utf8_repair(place, strlen(place));
+    self->is_due_to_store = true;
+    if (has_lasting_store(self))
+        store_copies(self);
+}
+
 /* As under Slurm, a first attempt runs the code that it finds. The exception is a directory of
  * --sync, whose files Waferd itself has replaced. */
 static struct step_result check_code(struct inputs *self, struct path_fault *fault,
@@ -199,13 +238,13 @@ static struct step_result check_code(struct inputs *self, struct path_fault *fau
                         : earlier->has_epoch ? "the previous attempt"
                                              : "the first task of the array started";
 
-    begin_watch(self, earlier);
+    begin_watch(self, earlier, attempt->launch->start->submitted_code ?: "");
     owned(free) char *names = code_watch_edited_names(&self->watch);
     const char *shown = may_record_names(attempt) ? names : "the job's log names the files";
     if (names && !may_record_names(attempt))
         job_log_note(self->job_log, "the changed files are %s", names);
     if (names && (earlier || (synced && workdir && strcmp(synced, workdir) == 0))) {
-        code_edits_write(self->edits_dir, &self->watch);
+        code_edits_write(self->edits_dir, self->store, &self->watch);
         diag_fail(diag, -ESTALE,
                   "the code has changed since %s (%s); undo the edit%s, or accept it with 'wafer "
                   "release %" PRIu64 "'",
@@ -249,15 +288,19 @@ static bool read_imports(struct inputs *self)
         name_bytes += strlen(file->path);
         MESSAGE_APPEND(&self->report, imported, text_copy(file->path));
     }
+    if (self->report.n_imported == count)
+        return false;
     report_code(self);
-    return self->report.n_imported > count;
+    name_copies(self);
+    return true;
 }
 
 static void note_edits(struct inputs *self)
 {
     owned(free) char *names = code_watch_edited_names(&self->watch);
 
-    code_edits_write(self->edits_dir, &self->watch);
+    store_copies(self);
+    code_edits_write(self->edits_dir, self->store, &self->watch);
     if (names && !self->report.edits)
         job_log_note(self->job_log,
                      "the code has changed (%s), so a restart would be held; undo the edit, or "
@@ -280,18 +323,29 @@ struct step_result prepare_inputs(struct inputs *self, struct path_fault *fault,
     SET(&self->report, place, place_of(attempt));
     self->edits_dir = text_format("%s/" CODE_EDITS, attempt->scratch_dir);
     self->began_us = self->due_us = boottime_us();
+    if (!is_replica && !attempt->spec->program->snapshot)
+        self->store = store_of(self);
     struct step_result result =
         is_watched(attempt) && !is_replica ? check_code(self, fault, diag) : STEP_DONE;
     if (step_is_done(result))
         result = check_datasets(self, fault, diag);
-    if (step_is_done(result) && !is_replica && (self->report.n_code || self->report.n_datasets))
+    if (!step_is_done(result) || is_replica)
+        return result;
+    if (self->store && !is_watched(attempt))
+        begin_watch(self, NULL, "");
+    if (self->store)
+        name_copies(self);
+    if (self->report.n_code || self->report.n_datasets)
         self->job_log->inputs = &self->report;
     return result;
 }
 
 int64_t inputs_due_us(const struct inputs *self)
 {
-    return self->watch.count ? self->due_us : INT64_MAX;
+    bool has_work = self->report.n_code || self->is_due_to_store ||
+                    (self->report.code_copies && !self->job_log->inputs);
+
+    return has_work ? self->due_us : INT64_MAX;
 }
 
 bool inputs_tick(struct inputs *self, bool has_trained)
@@ -305,21 +359,36 @@ bool inputs_tick(struct inputs *self, bool has_trained)
         return settles;
     self->due_us =
         now_us + min_i64(SHORTEST_PAUSE_US + (now_us - self->began_us) / 8, LONGEST_PAUSE_US);
+    /* A report costs a record in the journal, so a short job names its copies only at its end. */
+    bool has_lasted = now_us - self->began_us >= SHORTEST_PAUSE_US;
+    bool is_new = has_lasted && !self->job_log->inputs;
+    if (is_new)
+        self->job_log->inputs = &self->report;
+    if (has_lasted && self->is_due_to_store)
+        store_copies(self);
+    if (!self->report.n_code)
+        return settles || is_new;
     bool has_imports = read_imports(self), has_edits = code_watch_refresh(&self->watch);
     if (has_edits)
         note_edits(self);
     return settles || has_imports || has_edits;
 }
 
+void inputs_describe_copies(const struct inputs *self, Wafer__RunStatus *status)
+{
+    if (!self->version || !has_lasting_store(self))
+        return;
+    SET(status, code_version, self->version);
+    SET(status, code_bytes, self->added_bytes);
+}
+
 void inputs_release(struct inputs *self, bool has_succeeded)
 {
-    bool has_passed = self->job_log->inputs;
-
-    if (has_succeeded && self->edits_dir) {
-        files_remove_tree(AT_FDCWD, self->edits_dir);
-    } else if (has_passed && self->watch.count) {
+    if (self->report.code_copies && self->report.n_code)
         read_imports(self);
-        code_edits_write(self->edits_dir, &self->watch);
-    }
+    if (has_lasting_store(self) || !has_succeeded) /* the version may have gone meanwhile */
+        store_copies(self);
+    if (has_succeeded && self->edits_dir)
+        files_remove_tree(AT_FDCWD, self->edits_dir);
     code_watch_done(&self->watch);
 }

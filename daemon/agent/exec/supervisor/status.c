@@ -144,6 +144,7 @@ void status_send(struct supervisor *self)
     status.has_stalled_us = status.stalled_us > 0;
     status.suspended = self->suspended;
     status.checkpoint = self->backup.report;
+    inputs_describe_copies(&self->preparation.inputs, &status);
     if (self->attempt->limits.all_scratch_bytes)
         SET(&status, scratch_bytes, self->usage.disk.used_bytes);
     if (self->result.may_skip)
@@ -244,6 +245,8 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     end->data_states = ret->progress.data_states;
     end->n_data_states = ret->progress.n_data_states;
     end->inputs = verdict.has_succeeded ? NULL : ret->progress.inputs;
+    if (self->preparation.inputs.report.code_copies)
+        self->exit.code_copies = self->preparation.inputs.report.code_copies;
     end->times = &ret->times;
     ret->times.checkpoint_us -= self->lease.waited_us; /* a job does not pay for an outage */
     end->time_us -= self->lease.waited_us;
@@ -330,6 +333,7 @@ void status_record_end(struct supervisor *self)
     status.end = &outcome.end;
     status.has_kept = !attempt->has_other_directory;
     status.kept = self->kept;
+    inputs_describe_copies(&self->preparation.inputs, &status);
     if (unwritten.length)
         SET(&status, unwritten_log,
             ((ProtobufCBinaryData){ unwritten.length, buffer_data(&unwritten) }));

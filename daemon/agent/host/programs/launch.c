@@ -71,6 +71,7 @@ int launch_open_spool(struct programs *programs, struct diag *diag)
 
     if (work < 0 || (programs->directory = programs_make_directory(spool, "attempts", 0700)) < 0 ||
         (programs->kept = programs_make_directory(spool, "kept", 0700)) < 0 ||
+        (programs->code.directory = programs_make_directory(spool, "code", 0700)) < 0 ||
         (programs->lease = openat(spool, "lease", O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0)
         return diag_fail(diag, -errno, "cannot use the spool %s: %s", path, strerror(errno));
     if (!lock_spool(programs->directory, path))
@@ -406,6 +407,19 @@ int launch_discard(struct programs *programs, uint64_t job, uid_t uid, int *ret_
     start.job = job;
     start.uid = uid;
     SET(&launch, discard, true);
+    return launch_errand(programs->config, launch, start, ret_result);
+}
+
+int launch_code_discard(struct programs *programs, uid_t uid, uint64_t *versions, size_t count,
+                        int *ret_result)
+{
+    Wafer__RunLaunch launch = WAFER__RUN_LAUNCH__INIT;
+    Wafer__StartJob start = WAFER__START_JOB__INIT;
+
+    start.uid = uid;
+    SET(&launch, discard, true);
+    launch.discarded_code = versions;
+    launch.n_discarded_code = count;
     return launch_errand(programs->config, launch, start, ret_result);
 }
 

@@ -220,6 +220,7 @@ Wafer__KeptFiles *leftovers_list(const struct programs *programs)
         ARRAY_RESERVE(list->jobs, list->n_jobs, capacity);
         list->jobs[list->n_jobs++] = CONTAINER_OF(link, struct hosted, link)->launch->start->job;
     }
+    code_copies_list(&programs->code, list);
     return list;
 }
 

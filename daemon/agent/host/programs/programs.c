@@ -122,6 +122,7 @@ static void set_last(struct hosted *attempt, Wafer__RunStatus *status)
         SET(status->end->exit, filled_vault_disk, true);
     pause_on_end(attempt);
     leftovers_on_end(attempt);
+    code_copies_on_status(attempt, status);
     gpu_use_on_end(attempt);
 }
 
@@ -298,6 +299,8 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
         hosted_follow_room(attempt, status);
         slurm_on_status(attempt, status);
     }
+    if (r == 0 && !status->end)
+        code_copies_on_status(attempt, status);
     if (r == 0 && status->has_scratch_bytes) {
         attempt->scratch_bytes = status->scratch_bytes >> 20 << 20; /* small jobs cause no orders */
         share_scratch_use(programs);
@@ -410,8 +413,10 @@ void programs_on_message(struct programs *programs, const Wafer__ToAgent *messag
                                      : NULL;
 
     slurm_on_message(programs, message);
-    if (message->kept)
+    if (message->kept) {
         leftovers_on_answer(programs, message->kept);
+        code_copies_on_answer(programs, message->kept);
+    }
     if (message->signal &&
         (attempt = find(programs, message->signal->job, message->signal->fence))) {
         Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
@@ -433,6 +438,7 @@ void programs_on_message(struct programs *programs, const Wafer__ToAgent *messag
 void programs_set_time(struct programs *programs, int64_t cluster_us)
 {
     programs->cluster_us = cluster_us;
+    code_copies_review(programs);
 }
 
 void programs_renew(struct programs *programs, int64_t deadline_boottime_us)
@@ -518,6 +524,7 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
                                    .log_writer = vault_log_writer_new(vault),
                                    .directory = -1,
                                    .kept = -1,
+                                   .code = { .directory = -1, .channel = -1, .result = -1 },
                                    .launcher.channel = -1,
                                    .lease = -1 };
     programs->gpu_uses = memory_new((config->system_count + 1) * sizeof(*programs->gpu_uses));
@@ -540,6 +547,7 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
         if (r < 0)
             return r;
         leftovers_load(programs);
+        code_copies_load(&programs->code);
         adopt_all(programs);
         monitor_start(programs);
     }
@@ -570,6 +578,7 @@ struct programs *programs_free(struct programs *programs)
     map_done(&programs->newest);
     format_cache_donep(&programs->formats);
     leftovers_done(programs);
+    code_copies_done(&programs->code);
     fd_closep(&programs->directory);
     fd_closep(&programs->lease);
     sd_event_source_disable_unref(programs->monitor);

@@ -44,6 +44,15 @@ struct inbox {                /* see inbox.c */
     Wafer__SlurmOrder *order; /* of this run, or NULL */
 };
 
+struct code_copies {     /* see code_copies.c */
+    int directory;       /* in the spool */
+    struct map versions; /* by owner and name */
+    int64_t asked_us;
+    size_t asked_count;  /* of them, in the current pass */
+    int channel, result; /* of wafer-run, while it is at work; else -1 */
+    uid_t uid;           /* of its latest errand */
+};
+
 struct programs {
     const struct programs_config *config;
     const struct programs_ops *ops;
@@ -89,6 +98,7 @@ struct programs {
     struct map leftovers; /* by job */
     int64_t reviewed_us;
     size_t asked_count; /* of them, in the current pass */
+    struct code_copies code;
 };
 
 struct slurm_attempt {     /* see slurm.c; times are CLOCK_BOOTTIME, or 0 */
@@ -166,6 +176,9 @@ void launcher_stop(struct launcher *launcher);
 /* Have wafer-run remove a job's scratch directory. Returns a channel that it closes when it is
  * done, or a negative errno. On success it writes to the file `ret_result`. */
 int launch_discard(struct programs *programs, uint64_t job, uid_t uid, int *ret_result);
+/* The same for versions in the store of code/code_store.h. */
+int launch_code_discard(struct programs *programs, uid_t uid, uint64_t *versions, size_t count,
+                        int *ret_result);
 /* The same for an errand that writes a result if the edit of a held job has been undone. */
 int launch_code_check(struct programs *programs, uint64_t job, uid_t uid, int *ret_result);
 
@@ -303,6 +316,14 @@ void leftovers_review(struct programs *programs);
 void leftovers_on_answer(struct programs *programs, const Wafer__KeptFiles *answer);
 Wafer__KeptFiles *leftovers_list(const struct programs *programs); /* the caller frees it */
 void leftovers_done(struct programs *programs);
+
+/* code_copies.c */
+void code_copies_load(struct code_copies *self);
+void code_copies_on_status(const struct hosted *attempt, const Wafer__RunStatus *status);
+void code_copies_review(struct programs *programs);
+void code_copies_on_answer(struct programs *programs, const Wafer__KeptFiles *answer);
+void code_copies_list(const struct code_copies *self, Wafer__KeptFiles *list); /* appends */
+void code_copies_done(struct code_copies *self);
 
 /* log.c */
 void hosted_ship_log(struct hosted *attempt);

@@ -281,6 +281,8 @@ static Wafer__AttemptEnd *conclude(struct core *core, const struct job *job)
             SET(result->exit, basis, leader->exit->basis);
         if (leader->exit && leader->exit->models && !result->exit->models)
             result->exit->models = MESSAGE_COPY(leader->exit->models);
+        if (leader->exit && !result->exit->code_copies)
+            result->exit->code_copies = text_copy(leader->exit->code_copies);
         if (leader->exit && leader->exit->has_own_step)
             SET(result->exit, own_step, leader->exit->own_step);
         if (leader->exit && leader->exit->has_setback && !result->exit->has_setback &&

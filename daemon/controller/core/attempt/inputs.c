@@ -133,6 +133,18 @@ const char *job_code_edits(const struct job *job)
     return is_current && !is_accepted(used, inputs->epoch) ? inputs->edits : NULL;
 }
 
+/* A short attempt that succeeds has reported no inputs, and one that is lost has no exit. */
+const char *job_code_copies(const struct job *job)
+{
+    const Wafer__ProgramExit *exit = job->state.outcome ? job->state.outcome->exit : NULL;
+    const Wafer__Inputs *inputs = latest(job_used(&job->state));
+    const char *reported = inputs ? inputs->code_copies : NULL;
+
+    if (reported && inputs->epoch == job->state.epoch && job_has_systems(job))
+        return reported;
+    return exit && exit->code_copies ? exit->code_copies : reported;
+}
+
 void inputs_accept_code(struct core *core, struct job *job)
 {
     Wafer__UsedState used = *job_used(&job->state);

@@ -31,6 +31,8 @@ bool job_is_held_for_code(const struct job *job);
 /* Whether the job is held for an edit of its code, or would be at a restart. If so, the result is
  * the directory of code/code_edits.h on its host; else NULL. */
 const char *job_code_edits(const struct job *job);
+/* As Job.code_copies, or NULL. */
+const char *job_code_copies(const struct job *job);
 /* The next attempt runs whatever code it finds. */
 void inputs_accept_code(struct core *core, struct job *job);
 /* The next task to start defines the code of the array. */

@@ -475,6 +475,7 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     view->cost = cost_new(core, job);
     view->saves = saves_new(job);
     view->code_edits = text_copy(job_code_edits(job));
+    view->code_copies = text_copy(job_code_copies(job));
     view->after_crash = restart_view_forecast(job, view->output_dir);
     view->use = resource_use_of_job(job);
     view_rollbacks(state->divergence, view);

@@ -185,6 +185,15 @@ static void track_files(struct agent_link *agent, Wafer__ToController *message)
     }
 }
 
+static void answer_kept(const struct agent_link *agent, const Wafer__KeptFiles *question)
+{
+    Wafer__ToAgent answer = WAFER__TO_AGENT__INIT;
+
+    answer.kept = kept_files_answer(agent->agents->daemon, question);
+    agents_send(agent->agents, agent->number, &answer);
+    wafer__kept_files__free_unpacked(answer.kept, NULL);
+}
+
 static char *vault_refusal(const struct settings *settings, const Wafer__Report *report)
 {
     owned(free) char *path = text_format("%s/ckpt", settings->vault_dir);
@@ -254,10 +263,7 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
         if (agent->host)
             logs_on_lines(agent->agents->daemon->logs, message->log);
     } else if (message->kept) {
-        Wafer__ToAgent answer = WAFER__TO_AGENT__INIT;
-        answer.kept = kept_files_answer(agent->agents->daemon, message->kept);
-        agents_send(agent->agents, agent->number, &answer);
-        wafer__kept_files__free_unpacked(answer.kept, NULL);
+        answer_kept(agent, message->kept);
     } else {
         pass_on(agent, message);
     }
@@ -524,9 +530,15 @@ bool agents_confirm_removal(const struct agents *agents, const char *host, uint6
         const struct agent_link *agent = CONTAINER_OF(link, struct agent_link, list_link);
         if (!agent->host || !agent->kept || strcmp(agent->host, host) != 0)
             continue;
-        for (size_t i = 0; i < agent->kept->n_jobs; i++)
-            if (agent->kept->jobs[i] == job)
-                return false;
+        for (size_t i = 0; i < agent->kept->n_jobs; i++) {
+            if (agent->kept->jobs[i] != job)
+                continue;
+            Wafer__KeptFiles question = WAFER__KEPT_FILES__INIT;
+            question.jobs = &job;
+            question.n_jobs = 1;
+            answer_kept(agent, &question);
+            return false;
+        }
         return true;
     }
     return false;

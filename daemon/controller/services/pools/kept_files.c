@@ -5,10 +5,28 @@
 #include "core/core.h"
 #include "log/log.h"
 #include "model/message.h"
+#include "model/view.h"
 #include "store/evidence.h"
 #include "vault/purge.h"
 
 enum { ANSWERS_MAX = 256 };
+
+/* The class of a dataset may have been raised since the job has run. */
+static bool is_classified(struct daemon *daemon, uint64_t id)
+{
+    struct store_job job;
+    struct object object;
+    struct diag diag;
+
+    if (core_object(daemon->core, id, &object))
+        return results_are_classified(object.level);
+    if (store_history_job(daemon->store, id, &job, &diag) < 0)
+        return false;
+    core_relabel(daemon->core, job.view);
+    bool is_raised = results_are_classified(job.view->class_);
+    store_job_done(&job);
+    return is_raised;
+}
 
 Wafer__KeptFiles *kept_files_answer(struct daemon *daemon, const Wafer__KeptFiles *question)
 {
@@ -17,11 +35,14 @@ Wafer__KeptFiles *kept_files_answer(struct daemon *daemon, const Wafer__KeptFile
     answer->ended = memory_new(ANSWERS_MAX * sizeof(uint64_t));
     answer->deleted = memory_new(ANSWERS_MAX * sizeof(uint64_t));
     answer->held_for_code = memory_new(ANSWERS_MAX * sizeof(uint64_t));
+    answer->classified = memory_new(ANSWERS_MAX * sizeof(uint64_t));
     for (size_t i = 0; i < question->n_jobs && i < ANSWERS_MAX; i++) {
         uint64_t job = question->jobs[i] & INT64_MAX;
         unsigned deleted = 0, removed = 0;
         struct object object;
         struct diag diag;
+        if (question->of_code && is_classified(daemon, job))
+            answer->classified[answer->n_classified++] = job;
         if (core_job_is_held_for_code(daemon->core, job))
             answer->held_for_code[answer->n_held_for_code++] = job;
         if (core_object(daemon->core, job, &object) ||
