@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 59
+plan 60
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -308,6 +308,12 @@ exits 65 && err_has 'export fewer columns, or give it a tab as --delimiter)' && 
     printf 'JobID\tConstraints\tSubmit\tElapsed\tNNodes\n1\ta100|h100\t0\t60\t1\n' >tab.txt &&
     alone replay --strict --systems 4 tab.txt && exits 0
 ok "a value with a | gets advice that works"
+
+printf '%s\n' 'submit;run_time;nodes' '0;3.600;2' >points.csv
+alone replay --systems 4 points.csv
+exits 65 && err_has 'ambiguous run_time "3.600"' && tr ';' , <points.csv >decimals.csv &&
+    alone replay -o json --systems 4 decimals.csv && [ "$(jq '.items[0].measures.system_s' out)" = 6 ]
+ok "a point that may separate thousands is not read as a decimal point"
 
 alone replay --systems 4 --schedule /dev/stdout three.swf
 exits 64 && err_has '--schedule cannot write to standard output' &&

@@ -1,6 +1,7 @@
 /* A trace with named columns: CSV, or the output of sacct --parsable or --parsable2. */
 #include <csv.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <math.h>
 #include <stdckdint.h>
 #include <stdlib.h>
@@ -89,9 +90,10 @@ struct trace_table {
     char *fields[FIELDS_MAX]; /* of the current row */
     size_t count, header_count;
     bool is_complete;
-    bool is_sacct;       /* unquoted, so a separator in a job name shifts the fields */
-    unsigned row_lines;  /* a quoted field may span lines */
-    int places[COLUMNS]; /* -1: absent */
+    bool is_sacct;            /* unquoted, so a separator in a job name shifts the fields */
+    bool may_group_by_points; /* its separator is that of spreadsheets which write 3.600,5 */
+    unsigned row_lines;       /* a quoted field may span lines */
+    int places[COLUMNS];      /* -1: absent */
     char *titles[COLUMNS];
     struct map users, labels; /* hash of the name -> its number */
 };
@@ -194,6 +196,7 @@ static struct trace_table *read_header(const struct line *line, char separator,
     }
     /* sacct does not quote, and a job name may contain a quotation mark. */
     table->is_sacct = separator == '|' && table->titles[ID] && !strchr(line->text, '"');
+    table->may_group_by_points = separator == ';' || separator == '\t';
     if (table->is_sacct)
         csv_set_quote(&table->parser, 0);
     table->header_count = table->count;
@@ -492,6 +495,15 @@ static enum trace_cause state_omission(const struct trace_table *table)
     return keyword_in(field(table, ELIGIBLE), NO_TIME) ? TRACE_NOT_ELIGIBLE : TRACE_CAUSES;
 }
 
+/* The column in which a value such as 3.600 has two readings, or COLUMNS. */
+static enum column find_ambiguous(const struct trace_table *table)
+{
+    for (enum column i = SUBMIT; table->may_group_by_points && i <= LIMIT_MINUTES; i++)
+        if (fnmatch("[1-9]?([0-9])?([0-9]).[0-9][0-9][0-9]", field(table, i), FNM_EXTMATCH) == 0)
+            return i;
+    return COLUMNS;
+}
+
 static void read_row(struct trace_table *table, struct trace *trace, const struct line *line)
 {
     size_t filled = table->count;
@@ -523,6 +535,12 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
         return;
     }
 
+    enum column ambiguous = find_ambiguous(table);
+    if (ambiguous != COLUMNS) {
+        trace_malformed(trace, line, "ambiguous %.20s \"%s\"; write whole numbers without points",
+                        table->titles[ambiguous], field(table, ambiguous));
+        return;
+    }
     struct trace_entry entry = { .id = strchr(id, '_') ? -1 : parse_number(id) };
     entry.systems = entry.width = read_systems(table);
     enum column bad = entry.systems < 0 ? SYSTEMS : read_times(table, &entry);
