@@ -217,6 +217,8 @@ refuses 64 'at most 400d' --failures repair=1d..401d
 refuses 64 's9' --inject s9,crash,at=1h
 refuses 64 'must be in EUR' --price cs3=9USD
 refuses 64 'must end in .svg' --report second.yaml
+ln -s /dev/stdout piped.svg
+refuses 64 '--report cannot write to standard output' --report piped.svg
 refuses 64 'the same array' --vary array=1-2,1-3
 refuses 65 'is not a duration' --vary checkpoint.every=1h,soon
 refuses 65 'phases.start: min exceeds max' --set platform.phases.start.min=20m

@@ -18,6 +18,7 @@ libio_a_SOURCES = \
   daemon/common/io/python.c daemon/common/io/python.h \
   daemon/common/io/shell_state.c daemon/common/io/shell_state.h \
   daemon/common/io/slurm_command.c daemon/common/io/slurm_command.h \
+  daemon/common/io/standard_output.h \
   daemon/common/io/system.c daemon/common/io/system.h \
   daemon/common/io/tcp_port.c daemon/common/io/tcp_port.h \
   daemon/common/io/zone_file.c daemon/common/io/zone_file.h

@@ -20,6 +20,7 @@
 #include "config/quota_file.h"
 #include "config/scheduling_file.h"
 #include "io/clock.h"
+#include "io/standard_output.h"
 #include "model/message.h"
 #include "replay/answer.h"
 #include "replay/failures.h"
@@ -95,15 +96,6 @@ static bool is_same_file(const char *output, const char *input)
         return strcmp(output, input) == 0 && strcmp(input, "-") != 0;
     int r = strcmp(input, "-") == 0 ? fstat(STDIN_FILENO, &b) : stat(input, &b);
     return r == 0 && S_ISREG(a.st_mode) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
-}
-
-/* Standard output is the pipe on which wafer reads the result. */
-static bool is_standard_output(const char *path)
-{
-    struct stat a, b;
-
-    return path && stat(path, &a) == 0 && fstat(STDOUT_FILENO, &b) == 0 && a.st_dev == b.st_dev &&
-           a.st_ino == b.st_ino;
 }
 
 static int check_outputs(const struct options *options)

@@ -19,6 +19,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/parallel.h"
+#include "io/standard_output.h"
 #include "model/message.h"
 #include "simulate/chart.h"
 
@@ -137,6 +138,9 @@ static int check_report(const char *path, struct buffer *errors)
     const char *dot = strrchr(path, '.');
     owned(free) char *copy = text_copy(path);
 
+    if (is_standard_output(path))
+        return simulate_fail(errors, EX_USAGE,
+                             "--report cannot write to standard output; name a file");
     if (!dot || strcasecmp(dot, ".svg") != 0)
         return simulate_fail(errors, EX_USAGE, "--report: '%s' must end in .svg", path);
     if (access(path, W_OK) < 0 && (errno != ENOENT || access(dirname(copy), W_OK | X_OK) < 0))
