@@ -241,15 +241,8 @@ static int write_example(struct copy *copy, const struct example *example)
 
 static void print_path_line(const char *directory)
 {
-    static const char unquoted[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
-    owned(buffer_done) struct buffer word = BUFFER_EMPTY;
+    owned(free) char *text = shell_word(directory);
 
-    if (directory[strspn(directory, unquoted)])
-        shell_quote(&word, "", directory);
-    else
-        buffer_append_text(&word, directory);
-    owned(free) char *text = buffer_text(&word);
     printf("export PATH=%s:$PATH\n", text);
 }
 

@@ -10,6 +10,7 @@
 #include "base/hint.h"
 #include "base/keyword.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "base/strings.h"
 #include "cli/options/message.h"
 #include "cli/spec/code/loop_search.h"
@@ -162,7 +163,7 @@ static int fill_output_dir(const struct command *command, Wafer__JobSpec *spec,
                             rules->name,
                             rules->n_output_options ? rules->output_options[0] : "option");
     spec->checkpoint->output_dir = text_copy(directory);
-    buffer_format(filled, " --output-dir %s", directory);
+    shell_add_word(filled, " --output-dir ", directory);
     return 0;
 }
 
@@ -190,7 +191,7 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
     }
     for (size_t i = 0; !has_saves && i < rules->n_saves; i++) {
         MESSAGE_APPEND(checkpoint, saves, text_copy(rules->saves[i]));
-        buffer_format(filled, " --saves '%s'", rules->saves[i]);
+        shell_quote(filled, " --saves ", rules->saves[i]);
     }
     if (rules->has_launch && (!program->has_launch || has_earlier_ranks)) {
         SET(program, launch, rules->launch);

@@ -51,10 +51,10 @@ static void find_problems(const Wafer__JobSpec *spec, const struct strings *word
 
 static void add_word(struct buffer *text, const char *prefix, const char *word, bool has_quotes)
 {
-    if (has_quotes || fnmatch("+([[:alnum:]_./:=@,+-])", word, FNM_EXTMATCH) == 0)
+    if (has_quotes)
         buffer_format(text, "%s%s", prefix, word);
     else
-        shell_quote(text, prefix, word);
+        shell_add_word(text, prefix, word);
 }
 
 bool own_container_warn(const struct command *command, const Wafer__JobSpec *spec,

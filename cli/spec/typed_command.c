@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "cli/options/message.h"
 #include "io/system.h"
 #include "model/job/program.h"
@@ -60,11 +61,11 @@ int typed_command_locate(const struct command *command, const char *path, const 
     owned(free) char *found = executable_find(path, *program);
     if (found)
         return 0;
+    owned(free) char *word = shell_word(*program);
     if (access(file, X_OK) < 0)
         return message_fail(command, EXIT_USAGE,
                             "%s is not executable" HINT "name its interpreter: wafer run %s %s",
-                            *program, fnmatch("*.py", *program, 0) == 0 ? "python" : "bash",
-                            *program);
+                            *program, fnmatch("*.py", *program, 0) == 0 ? "python" : "bash", word);
     owned(free) char *name = TAKE(*program);
     *program = text_format("./%s", name);
     return 0;

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
 #include "cli/view/page.h"
@@ -76,10 +77,8 @@ char *dataset_change_text(const Wafer__DatasetChange *change)
         buffer_format(&text, " --zone %s", zones);
     if (change->sets_projects)
         buffer_format(&text, " --project %s", projects);
-    if (change->group)
-        buffer_format(&text, " --group '%s'", change->group);
-    if (change->path)
-        buffer_format(&text, " --path %s", change->path);
+    shell_quote(&text, " --group ", change->group);
+    shell_add_word(&text, " --path ", change->path);
     return buffer_text(&text);
 }
 

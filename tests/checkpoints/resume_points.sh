@@ -37,6 +37,13 @@ id=$(start --set "$quick" --output-dir guesses --resume-args x ./named guessed) 
 ok 'a guess suggests a pattern and moves nothing'
 logged "$id" "add --saves 'net_\*.dat' --saves 'buffer_\*.dat' --saves 'other_\*.dat',"
 ok 'the suggestion names each file of the save'
+program odd_name <<'END'
+echo weights >"odd/it's [a] net_1.pth" && await never
+END
+id=$(start --output-dir odd ./odd_name) && within 20 logged "$id" 'add --saves' && run 0 cancel --now "$id" &&
+    eval "set -- $(wafer logs "$id" | sed -n 's/.*add \(--saves .*\), so that.*/\1/p')" &&
+    same "$# $2" "2 it's [[]a] net_*.pth"
+ok 'a shell reads the suggestion as one pattern that matches the name'
 id=$(start --output-dir itself sh -c 'echo a >itself/D_30.pth; sleep 999') &&
     within 20 logged "$id" "add --saves 'D_\*.pth'" &&
     ! logged "$id" warning &&

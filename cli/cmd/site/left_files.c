@@ -36,19 +36,6 @@ static struct left_files find_files(const Wafer__Job *job, const char *host)
     return (struct left_files){ .directory = has_result_there ? job->output_dir : NULL };
 }
 
-/* Append a space and the word, with quotes only if a shell needs them. */
-static void append_word(struct buffer *line, const char *word)
-{
-    const char *end = word;
-
-    while (*end && (isalnum((unsigned char)*end) || strchr("@%+=:,./_-", *end)))
-        end++;
-    if (*end || !*word)
-        shell_quote(line, " ", word);
-    else
-        buffer_format(line, " %s", word);
-}
-
 /* A workstation has tar, but it may lack rsync and an SFTP server. */
 static char *archive_command(const Wafer__SshHost *host, const Wafer__Job *job,
                              const struct left_files *files)
@@ -56,14 +43,14 @@ static char *archive_command(const Wafer__SshHost *host, const Wafer__Job *job,
     owned(buffer_done) struct buffer line = BUFFER_EMPTY, remote = BUFFER_EMPTY;
 
     buffer_format(&remote, "tar -c%sf - -C", files->is_behind_link ? "h" : "");
-    append_word(&remote, files->directory);
-    append_word(&remote, ".");
+    shell_add_word(&remote, " ", files->directory);
+    shell_add_word(&remote, " ", ".");
     owned(free) char *remote_text = buffer_text(&remote);
     buffer_append_text(&line, "ssh -T");
     for (size_t i = 0; i < host->n_ssh_options; i++)
-        append_word(&line, host->ssh_options[i]);
-    append_word(&line, host->ssh);
-    append_word(&line, remote_text);
+        shell_add_word(&line, " ", host->ssh_options[i]);
+    shell_add_word(&line, " ", host->ssh);
+    shell_add_word(&line, " ", remote_text);
     buffer_format(&line, " >job-%s.tar", job_id_text(job).text);
     return buffer_text(&line);
 }

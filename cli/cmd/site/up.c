@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/hint.h"
+#include "base/ssh_command.h"
 #include "cli/cmd/serve/serve.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -81,14 +82,14 @@ static void warn_of_other_address(const struct command *command, const Wafer__Si
 
     if (command->address->level == LEVEL_PERSONAL) /* it was looked up before a move or adoption */
         return;
+    owned(free) char *socket = shell_word(site->socket);
     if (is_built_in ? access(SITE_SOCKET, F_OK) == 0
                     : !command->socket_path || strcmp(command->socket_path, site->socket) != 0)
         message_note(command,
                      "warning: other commands use the controller at %s (%s); to use yours, run: "
                      "export WAFER_SOCKET=%s",
                      command->address->value,
-                     is_built_in ? "this host's installation" : command->address->origin,
-                     site->socket);
+                     is_built_in ? "this host's installation" : command->address->origin, socket);
 }
 
 static int check_flags(const struct command *command)

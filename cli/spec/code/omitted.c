@@ -190,6 +190,18 @@ static void link_mounted(const struct survey *self, const char *path)
                  omitted, path);
 }
 
+/* `root` is at `rest` below the target of a mount. */
+static void warn_of_mounted_original(const struct command *command, const char *root,
+                                     const char *target, const char *rest)
+{
+    owned(free) char *mount = text_format("%s:%s%s", root, target, rest), *word = shell_word(mount);
+
+    message_note(command,
+                 "warning: %s%s is the original directory, so later edits there reach the "
+                 "job; for the snapshot's copy, add --mount %s",
+                 target, rest, word);
+}
+
 bool omitted_link_mounts(const struct command *command, const struct map *packed,
                          Wafer__JobSpec *spec)
 {
@@ -209,11 +221,7 @@ bool omitted_link_mounts(const struct command *command, const struct map *packed
         if (map_get(packed, key_of(path, strlen(path))))
             link_mounted(&self, path);
         else if (source && strcmp(source, root) != 0 && path_is_within(root, source))
-            message_note(command,
-                         "warning: %s%s is the original directory, so later edits there reach the "
-                         "job; for the snapshot's copy, add --mount %s:%s%s",
-                         mount.target, root + strlen(source), root, mount.target,
-                         root + strlen(source));
+            warn_of_mounted_original(command, root, mount.target, root + strlen(source));
     }
     return program->snapshot->n_links > link_count;
 }
@@ -243,6 +251,7 @@ static void keep_package(const struct survey *self, const char *path, const char
 {
     Wafer__CodeSnapshot *snapshot = self->program->snapshot;
     owned(free) char *package = self->program->workdir ? package_of(self, path) : NULL;
+    owned(free) char *word = shell_word(path);
 
     if (package && has_contents(absolute) &&
         editable_add_pair(&snapshot->originals, &snapshot->n_originals, package, path))
@@ -250,7 +259,7 @@ static void keep_package(const struct survey *self, const char *path, const char
                      "warning: %s needs the ignored %s, so Python imports it from %s, and later "
                      "edits reach the job; "
                      "to run the submitted copy, add --link %s",
-                     package, path, self->root, path);
+                     package, path, self->root, word);
 }
 
 /* Only the beginning of a word changes. Later in a script, the job may have built its own. */
@@ -425,10 +434,11 @@ static void note_redirected(const struct survey *self, const char *word, struct 
     if (!map_get(self->packed, key_of(path, strlen(path))) ||
         image_list_has(named->items, named->count, path))
         return;
+    owned(free) char *quoted = shell_word(path);
     message_note(
         self->command,
         "the job reads and writes the snapshot's copy of %s; for the original, add --link %s",
-        given, path);
+        given, quoted);
     strings_add(named, TAKE(path));
 }
 

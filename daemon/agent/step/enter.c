@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/minmax.h"
+#include "base/ssh_command.h"
 #include "gpu/devices.h"
 #include "io/files.h"
 #include "io/process.h"
@@ -328,13 +329,17 @@ void enter_warn(char *const *command, size_t word_count, bool uses_entrypoint)
         return;
     if (warning)
         CONTAINER_CALL(NULL, .warning = warning);
-    if (uses_entrypoint && *enter_unused_settings(true) && strcmp(joined->workdir, "/") != 0)
+    if (uses_entrypoint && *enter_unused_settings(true) && strcmp(joined->workdir, "/") != 0) {
+        owned(free) char *directory = shell_word(joined->workdir),
+                         *script = text_format("cd %s && COMMAND", directory),
+                         *word = shell_word(script);
         CONTAINER_CALL(
             NULL,
             .warning = text_format(
                 "the image's command runs in the job's directory, so its relative paths do not "
-                "lead into its WORKDIR %.100s; to run it there, write sh -c 'cd %.100s && COMMAND'",
-                joined->workdir, joined->workdir));
+                "lead into its WORKDIR %.100s; to run it there, write sh -c %.200s",
+                joined->workdir, word));
+    }
     for (size_t i = 1; i < word_count && joined && *joined->workdir; i++)
         if (fnmatch("[!/]*.@(py|sh)", command[i], FNM_EXTMATCH) == 0 &&
             access(command[i], F_OK) < 0 &&

@@ -36,6 +36,27 @@ void shell_quote(struct buffer *script, const char *prefix, const char *text)
     buffer_append_text(script, "'");
 }
 
+void shell_add_word(struct buffer *line, const char *prefix, const char *text)
+{
+    static const char plain[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789@%+=:,./_-";
+
+    if (text && *text && !text[strspn(text, plain)])
+        buffer_format(line, "%s%s", prefix, text);
+    else
+        shell_quote(line, prefix, text);
+}
+
+char *shell_word(const char *text)
+{
+    struct buffer word = BUFFER_EMPTY;
+
+    shell_add_word(&word, "", text);
+    char *result = buffer_text(&word);
+    buffer_done(&word);
+    return result;
+}
+
 void shell_add_call_list(struct buffer *script, const char *command, va_list arguments)
 {
     buffer_append_text(script, command);

@@ -39,6 +39,9 @@ struct shell_number {
 void ssh_command_add(struct strings *words, const struct ssh_login *login, const char *forward);
 /* Append `prefix` as it is, and `text` as one literal word. Appends nothing if `text` is NULL. */
 void shell_quote(struct buffer *script, const char *prefix, const char *text);
+/* The same for a command that people read, with quotes only if a shell needs them. */
+void shell_add_word(struct buffer *line, const char *prefix, const char *text);
+char *shell_word(const char *text); /* such a word alone; the caller frees it */
 /* Append `command` as it is, and then each argument up to a NULL as one literal word. */
 void shell_add_call(struct buffer *script, const char *command, ...) __attribute__((sentinel));
 void shell_add_call_list(struct buffer *script, const char *command, va_list arguments);

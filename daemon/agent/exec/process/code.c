@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/digest.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "base/utf8.h"
 #include "io/code_file.h"
 #include "io/files.h"
@@ -64,8 +65,9 @@ static void report_finding(struct job_log *job_log, char kind, const char *path)
                      "tracking server, or submit without --snapshot");
         return;
     }
+    owned(free) char *word = shell_word(path);
     if (kind == 'M')
-        job_log_note(job_log, "warning: the job misses files of %s; add --link %s", path, path);
+        job_log_note(job_log, "warning: the job misses files of %s; add --link %s", path, word);
     else
         job_log_note(job_log,
                      "warning: the job misses %s, which is outside the snapshot; give the program "

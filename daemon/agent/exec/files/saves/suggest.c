@@ -6,11 +6,12 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 
 #define TOGETHER_NS INT64_C(60000000000) /* between two files of a save without a number */
 enum { PATTERNS_MAX = 4 };
 
-/* The name with a star for each number. */
+/* The name with a star for each number. Its own wildcards match only themselves. */
 static char *pattern_of(const char *name)
 {
     owned(buffer_done) struct buffer pattern = BUFFER_EMPTY;
@@ -20,7 +21,9 @@ static char *pattern_of(const char *name)
 
     for (const char *at = name; *at; at++) {
         bool is_number = isdigit((unsigned char)*at) && (!has_extension || at < dot);
-        if (!is_number)
+        if (strchr("*?[", *at))
+            buffer_format(&pattern, "[%c]", *at);
+        else if (!is_number)
             buffer_append(&pattern, at, 1);
         else if (!isdigit((unsigned char)at[1]))
             buffer_append_text(&pattern, "*");
@@ -68,6 +71,6 @@ char *suggest_saves(struct format *format, const struct file_index *files, const
     /* So many files are more likely to be the program's other outputs. */
     size_t count = patterns.count > PATTERNS_MAX ? 1 : patterns.count;
     for (size_t i = 0; i < count; i++)
-        buffer_format(&options, "%s--saves '%s'", i ? " " : "", patterns.items[i]);
+        shell_quote(&options, i ? " --saves " : "--saves ", patterns.items[i]);
     return buffer_text(&options);
 }

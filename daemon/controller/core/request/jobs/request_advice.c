@@ -2,6 +2,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/size.h"
+#include "base/ssh_command.h"
 #include "core/cluster/health.h"
 #include "core/cluster/host_checks.h"
 #include "core/governance/lost_access.h"
@@ -488,9 +489,10 @@ static void advise_path(struct advising *advising, const char *path)
     if (state->has_array_id && can(advising, WAFER__ROLE__ACTION__release))
         add(advising, text_copy("or release all tasks of its array"),
             text_format("wafer release %llu", (unsigned long long)state->array_id));
+    owned(free) char *word = shell_word(path);
     if (!missing && can(advising, WAFER__ROLE__ACTION__resume))
         add(advising, text_copy("or cancel the job, and run it from the start with the new file"),
-            text_format("wafer rerun %s --image %s", label_of(advising).text, path));
+            text_format("wafer rerun %s --image %s", label_of(advising).text, word));
 }
 
 static void advise_waiting(struct advising *advising)
