@@ -3,7 +3,7 @@ import { optional } from './api.js';
 import { lineChart } from './chart.js';
 import { h, update } from './dom.js';
 import { measure, metric, number } from './format.js';
-import { argumentsColumn, metricNames, metricOf } from './sweep.js';
+import { argumentsColumn, metricNames, shownMetric } from './sweep.js';
 import { badge, card, empty, jobLink, refreshPage, table } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
@@ -51,7 +51,7 @@ function runTable(runs, hidden) {
     ['State', ({ job }) => job && badge(job.state), 'secondary'],
     differing && [differing[0], ({ job }) => differing[1](job), differing[2]],
     ...metricNames(jobs).map((name) => /** @type {import('./widgets.js').Column} */ (
-      [name, ({ job }) => metric(job ? metricOf(job, name) : null), 'right'])),
+      [name, ({ job }) => metric(shownMetric(job, name)), 'right'])),
   ]);
 }
 

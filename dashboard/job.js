@@ -7,7 +7,7 @@ import { bytes, commandLine, count, duration, jobId, metric, names, NONE, number
 import { loadCharts } from './load.js';
 import { errorTail, liveLog } from './log.js';
 import { resultCard } from './result.js';
-import { arrayUrl, metricOf } from './sweep.js';
+import { arrayUrl, isRepeated, metricOf } from './sweep.js';
 import { actionButton, badge, card, empty, facts, meter, redirect, setTitle, stat, table } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
@@ -67,7 +67,8 @@ function details({ job, command, workdir }, provenance, isPersonal) {
     Command: code(commandLine(command)),
     Commit: provenance && commit(provenance),
     Array: job.array_size > 1 && h('a', { href: arrayUrl(job) }, `all ${count(job.array_size, 'task')}`),
-    Metrics: Object.keys(job.metrics).map((name) => `${name} ${metric(metricOf(job, name))}`).join(', '),
+    Metrics: Object.keys(job.metrics).filter((name) => !isRepeated(job, name))
+      .map((name) => `${name} ${metric(metricOf(job, name))}`).join(', '),
     Labels: Object.entries(job.labels).map((pair) => pair.join('=')).join(', '),
     'Working directory': code(workdir),
     'Output directory': !job.outputs && code(job.output_dir),

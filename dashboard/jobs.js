@@ -3,7 +3,7 @@ import { get } from './api.js';
 import { comparePage, TONES } from './compare.js';
 import { h, update } from './dom.js';
 import { count, duration, jobId, metric, NONE, number, reasonText, requestText, time, words } from './format.js';
-import { argumentsColumn, arraySummary, arrayUrl, bestTasks, defaultSort, isUnsuccessful, metricNames, metricOf, sortedMetric,
+import { argumentsColumn, arraySummary, arrayUrl, bestTasks, defaultSort, isUnsuccessful, metricNames, shownMetric, sortedMetric,
   sortJobs, stateCounts } from './sweep.js';
 import { badge, empty, jobLink, meter, refreshPage, setTitle, table } from './widgets.js';
 
@@ -111,8 +111,9 @@ function sortLink(url, key, label) {
 /** @param {URL} url @param {string} name @returns {import('./widgets.js').Column} */
 function metricColumn(url, name) {
   return [sortLink(url, name, name), (row) => {
-    const job = jobOfRow(row, metricSort(url.searchParams.get('sort') || ''));
-    return h('span', { title: row.tasks && job ? `Of the best task, ${jobId(job)}` : null }, metric(job ? metricOf(job, name) : null));
+    const sort = metricSort(url.searchParams.get('sort') || '');
+    const job = jobOfRow(row, sort);
+    return h('span', { title: row.tasks && job ? `Of the best task, ${jobId(job)}` : null }, metric(shownMetric(job, name, sort)));
   }, 'right'];
 }
 

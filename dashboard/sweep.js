@@ -51,16 +51,51 @@ export function sortJobs(items, key, jobOf = (item) => item) {
 export const bestTasks = (tasks, key) =>
   sortJobs(tasks.filter((task) => !isUnsuccessful(task) && Number.isFinite(metricOf(task, sortedMetric(key)))), key);
 
-/** @param {Item[]} tasks */
-export const defaultSort = (tasks) => (bestTasks(tasks, 'eval_loss').length ? 'eval_loss' : 'loss');
+/** @param {string} name */
+const isEvaluation = (name) => /(^|[_/.-])(e?val|valid|validation|evaluation|dev|test)($|[_/.-]|loss$|acc$)/i.test(name);
 
 /**
- * The metrics that get a column.
+ * The program's own name for Waferd's `loss` or `eval_loss`.
+ * @param {Item} job @param {string} alias
+ */
+const originalOf = (job, alias) => Object.keys(job.metrics).find((name) =>
+  job.metrics[name] === job.metrics[alias] && /loss/i.test(name) && name !== 'loss' && name !== 'eval_loss' &&
+  !(alias === 'loss' ? isEvaluation(name) : /train/i.test(name)));
+
+/**
+ * Whether the job has this metric under two names, and the other one is shown.
+ * @param {Item} job @param {string} name @param {string} [preferred]
+ */
+export function isRepeated(job, name, preferred) {
+  return ['loss', 'eval_loss'].some((alias) => {
+    const original = originalOf(job, alias);
+    const showsAlias = preferred === alias || (preferred !== original && alias === 'loss');
+    return original !== undefined && name === (showsAlias ? original : alias);
+  });
+}
+
+/**
+ * The value in a table: null if another column has it.
+ * @param {Item | null | undefined} job @param {string} name @param {string} [key] by which the table is sorted
+ */
+export const shownMetric = (job, name, key) =>
+  (job && !isRepeated(job, name, key && sortedMetric(key)) ? metricOf(job, name) : null);
+
+/** @param {Item[]} tasks */
+export function defaultSort(tasks) {
+  const evaluated = bestTasks(tasks, 'eval_loss');
+  const names = new Set(evaluated.map((task) => originalOf(task, 'eval_loss')));
+  return evaluated.length ? (names.size === 1 && [...names][0]) || 'eval_loss' : 'loss';
+}
+
+/**
+ * The metrics that get a column: the loss, those of evaluations, and then the others.
  * @param {Item[]} jobs @param {string} [key] by which they are sorted
  */
 export function metricNames(jobs, key) {
-  const reported = [...new Set(['loss', ...jobs.flatMap((job) => Object.keys(job.metrics))])]
-    .filter((name) => jobs.some((job) => metricOf(job, name) !== null));
+  const names = jobs.flatMap((job) => Object.keys(job.metrics));
+  const reported = [...new Set(['loss', ...names.filter(isEvaluation), ...names])]
+    .filter((name) => jobs.some((job) => shownMetric(job, name, key) !== null));
   return reported.filter((name, index) => index < METRIC_COLUMNS || (key && name === sortedMetric(key)));
 }
 

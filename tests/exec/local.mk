@@ -4,6 +4,10 @@ TESTS += tests/exec/test_archive tests/exec/test_output
 tests_exec_test_archive_LDADD = libexec.a libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
 tests_exec_test_output_LDADD = libexec.a libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/exec/test_metrics
+TESTS += tests/exec/test_metrics
+tests_exec_test_metrics_LDADD = $(tests_exec_test_output_LDADD)
+
 check_PROGRAMS += tests/exec/test_owner
 TESTS += tests/exec/test_owner
 tests_exec_test_owner_SOURCES = tests/exec/test_owner.c daemon/agent/exec/isolation/owner.c

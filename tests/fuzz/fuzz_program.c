@@ -10,6 +10,7 @@
 #include "exec/trainer/facts.h"
 #include "io/files.h"
 #include "model/file_index.h"
+#include "model/job_name.h"
 #include "model/trainer/command_line.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -22,6 +23,12 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
     progress_read(userdata, rank, line, ++now_us);
     progress_report(userdata, &report);
     assert(report.eta_us >= 0);
+    for (size_t i = 0; report.metrics && i < report.metrics->n_values; i++) {
+        const char *name = report.metrics->values[i]->key;
+        assert(i < LIMIT_METRICS && *name && !name[strspn(name, METRIC_CHARACTERS)]);
+        for (size_t j = 0; j < i; j++)
+            assert(strcmp(name, report.metrics->values[j]->key) != 0);
+    }
 }
 
 static void as_output(const uint8_t *data, size_t size)
@@ -38,7 +45,8 @@ static void as_output(const uint8_t *data, size_t size)
     struct stream stream = { .fd = -1 };
 
     progress_init(&progress, NULL);
-    job_log_feed(&output, &stream, "wafer: step=", 12);
+    if (size % 2) /* the others are lines of an unedited program */
+        job_log_feed(&output, &stream, "wafer: step=", 12);
     job_log_feed(&output, &stream, data, size / 2);
     job_log_feed(&output, &stream, data + size / 2, size - size / 2);
     job_log_close(&output, &stream);

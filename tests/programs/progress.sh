@@ -12,6 +12,26 @@ run 0 run --set 'quality={metric: eval_loss, target: 0.000001}' echo 'wafer: ste
     is "$(last_job)" '.result | .metric == 1.4e-6 and .target_met == false' true && run 0 metrics "$(last_job)" && out_has 3e-07
 ok 'metrics keep their significant digits'
 
+program task <<'END'
+echo "patient_id: 1234, bmi: 31.5, lr: 0.1"
+echo "train_loss: 0.$1 val_loss: 0.00$((4 - $1)) val_acc: 0.9$(($1 % 3))"
+echo "Best Val Acc: 0.99"
+END
+array=$(start --name printed --array 1-3 ./task '${WAFER_ARRAY_INDEX}') && ends 0 printed
+order() { wafer ls --all --name printed --sort "$1" -o json | jq -c '[.items[].array_index]'; }
+same "$(order val_loss) $(order eval_loss) $(order -val_acc) $(order '-Val Acc') $(order -train_loss)" \
+    '[3,2,1] [3,2,1] [2,1,3] [2,1,3] [3,2,1]'
+ok 'ls sorts by the names that a program prints, and by eval_loss'
+titles() { wafer ls -o wide --all --name printed "$@" | head -n 1 | grep -o -e LOSS -e '[a-z_]*_[a-z]*' | xargs; }
+same "$(titles)" 'LOSS val_loss val_acc best_val_acc' && same "$(titles --sort eval_loss)" 'LOSS eval_loss val_acc best_val_acc' &&
+    same "$(titles --sort train_loss)" 'train_loss val_loss val_acc'
+ok 'a table has each value once'
+run 0 show printed && out_has "${array}_3, with val_loss 0.001" && run 0 show "${array}_1" &&
+    out_has 'val_loss 0.003' && ! out_has eval_loss && ! out_has train_loss
+ok 'show uses the printed names'
+run 64 ls --all --name printed --sort val_f1 && err_has 'of these jobs: train_loss, val_loss, val_acc, loss, eval_loss, best_val_acc' && ! err_has bmi
+ok 'an unknown key gets the names of the metrics, and other numbers of the log are none'
+
 program train <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] && first=10 || first=$1
 seq -f 'iter %g: loss 3.5' "$first" 10 250

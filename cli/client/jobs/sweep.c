@@ -288,7 +288,8 @@ static void print_best(const struct command *command, const Wafer__JobList *task
     const Wafer__Job *best = find_best(tasks, metric, is_highest);
     if (!best)
         return;
-    page_format(command, "best", "%s, with %s %s", job_id_text(best).text, metric,
+    page_format(command, "best", "%s, with %s %s", job_id_text(best).text,
+                order->metric ? metric : job_metric_printed_name(best, metric),
                 job_metric_text(best, metric).text);
     owned(buffer_done) struct buffer words = BUFFER_EMPTY;
     for (size_t i = 0; i < best->n_command; i++)

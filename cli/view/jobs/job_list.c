@@ -52,6 +52,7 @@ struct job_list {
     struct table *table;
     size_t column_count, count, states[JOB_STATES];
     struct strings metrics; /* the names of the untitled columns */
+    const char *sorted_metric; /* or NULL */
     struct commands commands;
 };
 
@@ -137,28 +138,47 @@ static void add_places(struct table *table, const Wafer__Job *job)
     table_cell(table, STYLE_NONE, places);
 }
 
-/* Give the metric a column, if it has none and one is free. */
+/* Give the metric a column, if it has none and one is free. The loss has its own. */
 static void add_metric_column(struct job_list *list, const char *name)
 {
     for (size_t i = 0; i < list->metrics.count; i++)
-        if (strcmp(list->metrics.items[i], name) == 0)
+        if (metric_names_agree(list->metrics.items[i], name))
             return;
-    if (list->metrics.count == METRIC_COLUMNS)
+    if (list->metrics.count == METRIC_COLUMNS || metric_names_agree(name, "loss"))
         return;
     size_t i = list->metrics.count;
     strings_add_all(&list->metrics, name, NULL);
     list->columns[list->column_count - METRICS_FROM_END + i].title = list->metrics.items[i];
 }
 
+static void add_metric_cell(struct job_list *list, const Wafer__Job *job, const char *name)
+{
+    bool is_shown = name && !job_metric_is_repeated(job, name, list->sorted_metric);
+
+    table_cell(list->table, STYLE_NONE, is_shown ? job_metric_text(job, name).text : NULL);
+}
+
+static void add_metric_columns(struct job_list *list, const Wafer__Job *job, bool of_evaluations)
+{
+    for (size_t i = 0; i < job->n_metrics && list->metrics.count < METRIC_COLUMNS; i++) {
+        const char *name = job->metrics[i]->key;
+        if (metric_is_evaluation(name) == of_evaluations &&
+            !job_metric_is_repeated(job, name, list->sorted_metric))
+            add_metric_column(list, name);
+    }
+}
+
 static void add_metrics(struct job_list *list, const Wafer__Job *job)
 {
-    for (size_t i = 0; i < job->n_metrics; i++)
-        if (!job_metric_is_repeated(job, i))
-            add_metric_column(list, job->metrics[i]->key);
-    table_cell(list->table, STYLE_NONE, job_metric_text(job, "loss").text);
+    double value;
+
+    if (list->sorted_metric && job_metric(job, list->sorted_metric, &value))
+        add_metric_column(list, list->sorted_metric);
+    add_metric_columns(list, job, true);
+    add_metric_columns(list, job, false);
+    add_metric_cell(list, job, "loss");
     for (size_t i = 0; i < METRIC_COLUMNS; i++)
-        table_cell(list->table, STYLE_NONE,
-                   i < list->metrics.count ? job_metric_text(job, list->metrics.items[i]).text : NULL);
+        add_metric_cell(list, job, i < list->metrics.count ? list->metrics.items[i] : NULL);
 }
 
 /* The controller states a begin time in UTC. The table shows it in the user's zone. */
@@ -292,8 +312,7 @@ struct job_list *job_list_new(const struct command *command)
     else
         table_omit_empty(list->table, 0, list->column_count);
     const char *sort = command->values[FLAG_SORT];
-    if (sort && strcmp(list_order_metric(sort), "loss") != 0) /* which has its own column */
-        add_metric_column(list, list_order_metric(sort));     /* it stays empty for no metric */
+    list->sorted_metric = sort ? list_order_metric(sort) : NULL;
     return list;
 }
 

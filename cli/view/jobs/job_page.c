@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
 #include "cli/view/data_text.h"
@@ -205,7 +206,8 @@ static void print_progress(const struct command *command, const Wafer__Job *job)
         add_part(&value, "loss %s",
                  units_metric(progress->loss->micro, progress->loss->exact).text);
     for (size_t i = 0; i < job->n_metrics; i++)
-        if (!job_metric_is_repeated(job, i))
+        if (strcmp(job->metrics[i]->key, "loss") != 0 &&
+            !job_metric_is_repeated(job, job->metrics[i]->key, NULL))
             add_part(&value, "%s %s", job->metrics[i]->key, job->metrics[i]->value);
     if (progress->samples_per_s)
         add_part(&value, "%s samples/s", units_decimal(progress->samples_per_s->micro, 1).text);
@@ -412,12 +414,7 @@ static void print_labels(const struct command *command, const Wafer__Job *job)
 /* As it would be typed in a shell. */
 static void add_word(struct buffer *line, const char *word)
 {
-    const char *quote = !*word || strpbrk(word, " \t\n\"'\\$`&|;<>()*?[]{}#~!") ? "'" : "";
-
-    buffer_format(line, "%s%s", line->length ? " " : "", quote);
-    for (; *word; word++)
-        buffer_append(line, *word == '\'' ? "'\\''" : word, *word == '\'' ? 4 : 1);
-    buffer_append_text(line, quote);
+    shell_add_word(line, line->length ? " " : "", word);
 }
 
 /* The variables of --env and program.env. This omits Waferd's own, and those that nearly every job

@@ -1,14 +1,17 @@
 #include "cli/view/jobs/list_order.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/view/jobs/sweep_text.h"
+#include "model/limits.h"
 
 const char *list_order_metric(const char *sort)
 {
@@ -25,6 +28,29 @@ static void sort_value(const Wafer__Job *job, const char *metric, double *ret)
         *ret = (double)job->stored_bytes;
 }
 
+static bool is_listed(const struct strings *names, const char *name)
+{
+    for (size_t i = 0; i < names->count; i++)
+        if (strcmp(names->items[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* "" if the jobs have no metric. */
+static char *metric_names(const Wafer__JobList *jobs)
+{
+    owned(strings_done) struct strings names = { NULL, 0 };
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < jobs->n_items; i++)
+        for (size_t j = 0; j < jobs->items[i]->n_metrics && names.count <= LIMIT_METRICS; j++)
+            if (!is_listed(&names, jobs->items[i]->metrics[j]->key))
+                strings_add_all(&names, jobs->items[i]->metrics[j]->key, NULL);
+    for (size_t i = 0; i < names.count; i++)
+        buffer_format(&text, "%s%s", i ? ", " : "", i < LIMIT_METRICS ? names.items[i] : "...");
+    return buffer_text(&text);
+}
+
 int list_order_check(const struct command *command, const struct list_order *order,
                      const Wafer__JobList *jobs)
 {
@@ -37,9 +63,21 @@ int list_order_check(const struct command *command, const struct list_order *ord
     for (size_t i = 0; i < jobs->n_items; i++)
         if (job_metric(jobs->items[i], order->metric, &value))
             return 0;
+    owned(free) char *names = metric_names(jobs);
+    owned(free) char *guess = order->nearest ? text_format("did you mean %s? Otherwise ", order->nearest) : text_copy("");
     return message_fail(command, setting_exit(sort),
-                        "%s: unknown key '%s'" HINT "use a key from -o json, or a metric of these jobs",
-                        sort->origin, order->metric);
+                        "%s: unknown key '%s'" HINT "%suse a key from -o json%s%s", sort->origin,
+                        order->metric, guess,
+                        *names ? ", or a metric of these jobs: " : "; these jobs have no metrics",
+                        names);
+}
+
+/* A dot is in the path of a key, or in a number, as in mAP@0.5. */
+static bool may_name_metric(const char *name)
+{
+    const char *dot = strchr(name, '.');
+
+    return *name && (!dot || isdigit((unsigned char)dot[1]) || metric_is_evaluation(name));
 }
 
 int list_order_read(const struct command *command, const ProtobufCMessageDescriptor *type,
@@ -53,8 +91,9 @@ int list_order_read(const struct command *command, const ProtobufCMessageDescrip
     ret->descends = sort->value[0] == '-';
     const char *name = sort->value + ret->descends, *metric = list_order_metric(sort->value);
     int r = item_key_parse(type, name, &ret->key, &nearest);
-    /* A short name is near many keys, so only a longer one is taken for a mistyped key. */
-    bool may_be_metric = r < 0 && *name && !strchr(name, '.') && (!nearest || strlen(name) <= strlen("loss"));
+    bool may_be_metric = r < 0 && may_name_metric(name);
+    /* A short name is near many keys, so only a longer one may be a mistyped key. */
+    ret->nearest = r < 0 && strlen(name) > strlen("loss") ? nearest : NULL;
     if (type == &wafer__job__descriptor && (metric != name || may_be_metric))
         ret->metric = metric;
     else if (r < 0)

@@ -10,6 +10,7 @@ struct list_order {
     bool is_given, descends;
     struct item_key key;
     const char *metric; /* of jobs, in place of `key`; or NULL */
+    const char *nearest; /* the key that `metric` may be a misspelling of, or NULL */
 };
 
 /* Of items of this type. A setting means jobs; other lists go by the flag alone. */

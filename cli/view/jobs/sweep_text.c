@@ -16,15 +16,36 @@ struct command_row {
     struct strings arguments; /* an option and its value are one */
 };
 
+static bool is_same_spelling(const char *typed, const char *key)
+{
+    for (; *typed && *key; typed++, key++)
+        if ((*typed == ' ' ? '_' : tolower((unsigned char)*typed)) != tolower((unsigned char)*key))
+            return false;
+    return *typed == *key;
+}
+
+static const Wafer__KeyValue *find_metric(const Wafer__Job *job, const char *name)
+{
+    const Wafer__KeyValue *similar = NULL;
+
+    for (size_t i = 0; i < job->n_metrics; i++) {
+        if (strcmp(job->metrics[i]->key, name) == 0)
+            return job->metrics[i];
+        if (is_same_spelling(name, job->metrics[i]->key))
+            similar = job->metrics[i];
+    }
+    return similar;
+}
+
 bool job_metric(const Wafer__Job *job, const char *name, double *ret)
 {
     const Wafer__Decimal *loss = job->progress ? job->progress->loss : NULL;
+    const Wafer__KeyValue *metric = find_metric(job, name);
 
-    for (size_t i = 0; i < job->n_metrics; i++)
-        if (strcmp(job->metrics[i]->key, name) == 0) {
-            *ret = strtod(job->metrics[i]->value, NULL);
-            return true;
-        }
+    if (metric) {
+        *ret = strtod(metric->value, NULL);
+        return true;
+    }
     if (!loss || strcmp(name, "loss") != 0)
         return false;
     *ret = loss->has_exact ? loss->exact : (double)loss->micro / 1e6;
@@ -41,16 +62,56 @@ struct unit_text job_metric_text(const Wafer__Job *job, const char *name)
     return ret;
 }
 
-bool job_metric_is_repeated(const Wafer__Job *job, size_t index)
+bool metric_is_evaluation(const char *name)
 {
-    const Wafer__KeyValue *metric = job->metrics[index];
+    return fnmatch("?(*[_/.-])@(?(e)val|valid|validation|evaluation|dev|test)?([_/.-]*|loss|acc)",
+                   name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
 
-    for (size_t i = 0; i < job->n_metrics && strcmp(metric->key, "eval_loss") == 0; i++)
-        if (i != index && strcmp(job->metrics[i]->value, metric->value) == 0 &&
-            fnmatch("@(eval|val|valid|validation)[_/]loss", job->metrics[i]->key, FNM_EXTMATCH) ==
-                0)
-            return true;
-    return strcmp(metric->key, "loss") == 0;
+/* The program's own name for Waferd's `loss` or `eval_loss`, or NULL. */
+static const Wafer__KeyValue *find_original(const Wafer__Job *job, const Wafer__KeyValue *alias)
+{
+    bool is_training = strcmp(alias->key, "loss") == 0;
+
+    for (size_t i = 0; i < job->n_metrics; i++) {
+        const char *key = job->metrics[i]->key;
+        if (strcmp(job->metrics[i]->value, alias->value) == 0 && strcasestr(key, "loss") &&
+            strcmp(key, "loss") != 0 && strcmp(key, "eval_loss") != 0 &&
+            !(is_training ? metric_is_evaluation(key) : strcasestr(key, "train") != NULL))
+            return job->metrics[i];
+    }
+    return NULL;
+}
+
+bool job_metric_is_repeated(const Wafer__Job *job, const char *name, const char *preferred)
+{
+    static const char *const aliases[] = { "loss", "eval_loss" };
+    const Wafer__KeyValue *metric = strcasestr(name, "loss") ? find_metric(job, name) : NULL;
+
+    for (size_t i = 0; metric && i < ELEMENTS(aliases); i++) {
+        const Wafer__KeyValue *alias = find_metric(job, aliases[i]);
+        const Wafer__KeyValue *original = alias ? find_original(job, alias) : NULL;
+        if (!original || (metric != alias && metric != original))
+            continue;
+        const Wafer__KeyValue *shown = preferred ? find_metric(job, preferred) : NULL;
+        if (shown != alias && shown != original)
+            shown = i == 0 ? alias : original;
+        return metric != shown;
+    }
+    return false;
+}
+
+const char *job_metric_printed_name(const Wafer__Job *job, const char *name)
+{
+    const Wafer__KeyValue *alias = strcmp(name, "eval_loss") == 0 ? find_metric(job, name) : NULL;
+    const Wafer__KeyValue *original = alias ? find_original(job, alias) : NULL;
+
+    return original ? original->key : name;
+}
+
+bool metric_names_agree(const char *one, const char *other)
+{
+    return is_same_spelling(one, other) || is_same_spelling(other, one);
 }
 
 static bool is_option(const char *word)

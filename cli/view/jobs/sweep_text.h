@@ -7,12 +7,17 @@
 #include "cli/text/units.h"
 #include "view.pb-c.h"
 
-/* False if the job has not reported that metric. The value may be NaN. */
+/* False if the job has not reported that metric. The value may be NaN. Unless the job has the exact
+ * name, the case does not matter, and a space stands for an underscore. */
 bool job_metric(const Wafer__Job *job, const char *name, double *ret);
 struct unit_text job_metric_text(const Wafer__Job *job, const char *name); /* "" without one */
-/* Whether a list of the job's metrics omits this one: the loss has its own place, and eval_loss may
- * only repeat the program's val_loss. */
-bool job_metric_is_repeated(const Wafer__Job *job, size_t index);
+/* Whether a table omits this metric, because the job has it under two names. Shown is `preferred`,
+ * which may be NULL, or else `loss` and not train_loss, and val_loss and not `eval_loss`. */
+bool job_metric_is_repeated(const Wafer__Job *job, const char *name, const char *preferred);
+/* val_loss for an `eval_loss` that repeats it; otherwise `name`. */
+const char *job_metric_printed_name(const Wafer__Job *job, const char *name);
+bool metric_names_agree(const char *one, const char *other); /* as job_metric() compares them */
+bool metric_is_evaluation(const char *name);                 /* val_acc, test/f1 */
 
 /* The commands of a list of jobs. Starts zeroed. */
 struct commands {

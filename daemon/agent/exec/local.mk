@@ -15,6 +15,8 @@ libexec_a_SOURCES = \
   daemon/agent/exec/output/framework_watch.c daemon/agent/exec/output/framework_watch.h \
   daemon/agent/exec/output/job_log.c daemon/agent/exec/output/job_log.h \
   daemon/agent/exec/output/latest.c daemon/agent/exec/output/latest.h \
+  daemon/agent/exec/output/metric_words.c daemon/agent/exec/output/metric_words.h \
+  daemon/agent/exec/output/printed_metrics.c daemon/agent/exec/output/printed_metrics.h \
   daemon/agent/exec/output/progress.c daemon/agent/exec/output/progress.h \
   daemon/agent/exec/output/rank_errors.c daemon/agent/exec/output/rank_errors.h \
   daemon/agent/exec/output/step_counter.c daemon/agent/exec/output/step_counter.h \

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "exec/output/printed_metrics.h"
 
 #define VALUE(name)    WAFER__PROGRESS_PATTERN__VALUE__##name
 #define VALUES         (VALUE(earlier_steps) + 1)
@@ -28,7 +29,8 @@ struct reading {
 
 void progress_init(struct progress *progress, const Wafer__CheckpointFormat *format)
 {
-    *progress = (struct progress){ .format = format, .rank = UINT32_MAX };
+    *progress =
+        (struct progress){ .format = format, .rank = UINT32_MAX, .printing_rank = UINT32_MAX };
 }
 
 static const Wafer__CheckpointFormat *default_format(const Wafer__RunLaunch *launch)
@@ -146,9 +148,14 @@ static void read_named(const char *name, const char *line, struct reading *readi
 static bool has_keyword(const char *line)
 {
     static const char *const words[] = { "step", "iter", "loss", "epoch", "batch", "%|" };
+    char lower[MATCHED_BYTES + 1]; /* strstr() is many times as fast as strcasestr() */
+    size_t length = strnlen(line, MATCHED_BYTES);
 
+    for (size_t i = 0; i < length; i++)
+        lower[i] = (char)(line[i] >= 'A' && line[i] <= 'Z' ? line[i] | 0x20 : line[i]);
+    lower[length] = '\0';
     for (size_t i = 0; i < ELEMENTS(words); i++)
-        if (strcasestr(line, words[i]))
+        if (strstr(lower, words[i]))
             return true;
     return false;
 }
@@ -280,10 +287,11 @@ static void take_rates(struct progress *progress, const struct reading *reading)
 {
     if (reading->has[VALUE(samples_per_s)]) {
         progress->samples_per_s = reading->values[VALUE(samples_per_s)];
-        latest_set(&progress->latest, "samples_per_s", progress->samples_per_s);
+        latest_set(&progress->latest, "samples_per_s", progress->samples_per_s, LATEST_PATTERN);
     }
     if (reading->has[VALUE(steps_per_s)] && reading->has[VALUE(step)])
-        latest_set(&progress->latest, "steps_per_s", reading->values[VALUE(steps_per_s)]);
+        latest_set(&progress->latest, "steps_per_s", reading->values[VALUE(steps_per_s)],
+                   LATEST_PATTERN);
 }
 
 /* A more reliable source of steps replaces what was read so far. */
@@ -336,9 +344,15 @@ static void take_step(struct progress *progress, uint64_t step, int64_t now_us)
     progress->own_step = step;
 }
 
+static void set_latest(struct progress *progress, const char *name, double value)
+{
+    latest_set(&progress->latest, name, value,
+               progress->has_status_lines ? LATEST_STATUS_ALIAS : LATEST_PATTERN);
+}
+
 static void take_loss(struct progress *progress, enum metric metric, double value)
 {
-    latest_set(&progress->latest, metric == METRIC_LOSS ? "loss" : "eval_loss", value);
+    set_latest(progress, metric == METRIC_LOSS ? "loss" : progress->metric ?: "eval_loss", value);
     if (!isfinite(value)) {
         *(progress_is_certain(progress) ? &progress->saw_nan : &progress->guessed_nan) |=
             metric == METRIC_LOSS;
@@ -454,12 +468,16 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
         progress->has_status_lines = true;
         progress->rank = rank;
     }
+    if (!status && rank <= progress->printing_rank && printed_metrics_read(&progress->latest, line))
+        progress->printing_rank = rank;
     if (rank > progress->rank)
         return false;
     if (status)
         latest_read(&progress->latest, status + strlen(STATUS_PREFIX));
     if (!progress->has_status_lines)
         read_patterns(progress, line, &reading);
+    if (progress->metric && reading.has[VALUE(eval_loss)])
+        set_latest(progress, "eval_loss", reading.values[VALUE(eval_loss)]);
     if (progress->metric && (status || !progress->has_status_lines))
         read_named(progress->metric, line, &reading);
     if (!reading.any)

@@ -1,7 +1,8 @@
 /* progress — step and loss, read from a program's output.
  *
  * A status line is "wafer: step=120 total=1000 loss=2.31 eval_loss=2.4", with any of these keys.
- * Of any other NAME=NUMBER in it, only the latest value is kept.
+ * Of any other NAME=NUMBER in it, only the latest value is kept. So it is for the metrics of
+ * other lines, which decide nothing; see printed_metrics.h.
  * Until a program prints one, the patterns of its checkpoint format apply, by default those of
  * `file`. A trainer's adapter replaces their step, total and loss. Only the lowest rank that
  * reports anything is followed.
@@ -56,6 +57,7 @@ struct progress {
     struct step_counter steps;
     uint64_t bar_hash; /* of the last progress bar, without its times */
     uint32_t rank;
+    uint32_t printing_rank; /* the lowest that has printed a metric outside a status line */
 
     uint64_t resume_step, previous_step;        /* restored; reached by the previous attempt */
     bool has_step;                              /* the program has reported one */
