@@ -42,6 +42,8 @@ begun ./train.sh wait && batch 2 && within 30 shows "$good" "$id" 32 1 && run 0 
 ok 'a running or cancelled job has the code of its start'
 ran 0 --set code.on_change=run ./train.sh && shows "$good" "$id" 32 2
 ok 'so has a job without the hold for edits'
+ran 0 --set code.on_change=run --array 0-1 ./train.sh && shows "$good" "${id}_0" 32 2 && lacks "$good" "${id}_1" 'only the first task'
+ok 'of an array without that hold, only the first task searches its code'
 batch 32 && versions=$(count "$store") && ran 0 --array 0-7 ./train.sh && run 0 diff --only code "$good" "${id}_7" && shows "${id}_3" "$bad" 32 256 &&
     same "$(count "$store") $(count "$folder/spool/code")" "$versions $versions"
 ok 'the tasks of a sweep share the copies'

@@ -25,6 +25,7 @@ struct file {
 struct side { /* the code of one job */
     const Wafer__Job *job;
     const Wafer__Program *program;
+    bool is_unwatched;
     struct buffer archive;
     char *store; /* NULL for a snapshot */
     struct file *files;
@@ -41,6 +42,15 @@ static void side_donep(struct side *side)
     free(side->store);
     buffer_done(&side->archive);
     strings_done(&side->unmatched);
+}
+
+static struct side side_of(const Wafer__ShowResponse *show)
+{
+    const Wafer__CodeSpec *code = show->spec->code;
+
+    return (struct side){ show->job, show->spec->program,
+                          .is_unwatched =
+                              code && code->on_change == WAFER__CODE_SPEC__ON_CHANGE__run };
 }
 
 static const Wafer__CodeSnapshot *snapshot_of(const struct side *side)
@@ -94,6 +104,19 @@ static char *describe_missing(const struct side *side)
                        side->job->id, side->store, host);
 }
 
+static const char *why_unrecorded(const struct side *side)
+{
+    const Wafer__Job *job = side->job;
+
+    if (!job->started_at)
+        return "has not started";
+    if (side->is_unwatched && job->array_id && job->array_id != job->id)
+        return "has code.on_change=run, so only the first task of its array has copies";
+    return job->ended_at ? "has no record of its code: its program did not start, or ran under a "
+                           "release before 0.14.0"
+                         : "has not reported its code";
+}
+
 static char *read_copies(struct side *side)
 {
     const Wafer__Job *job = side->job;
@@ -102,11 +125,7 @@ static char *read_copies(struct side *side)
     struct stat status;
 
     if (!job->code_copies)
-        return text_format("job %" PRIu64 " %s", job->id,
-                           !job->started_at ? "has not started"
-                           : !job->ended_at ? "has not reported its code"
-                                            : "has no record of its code: its program did not "
-                                              "start, or ran under a release before 0.14.0");
+        return text_format("job %" PRIu64 " %s", job->id, why_unrecorded(side));
     if (!path)
         return NULL;
     /* The job has named the directory, so another user's client does not follow it. */
@@ -310,8 +329,7 @@ static const char *version_of(const struct side *side)
 void code_diff(const struct command *command, const Wafer__ShowResponse *a,
                const Wafer__ShowResponse *b, Wafer__DifferenceList *list)
 {
-    owned(side_done) struct side one = { .job = a->job, .program = a->spec->program };
-    owned(side_done) struct side other = { .job = b->job, .program = b->spec->program };
+    owned(side_done) struct side one = side_of(a), other = side_of(b);
     struct comparison self = { { &one, &other },
                                list,
                                .shows_equal = command_has(command, FLAG_EQUAL) };

@@ -109,6 +109,16 @@ static bool is_watched(const struct attempt *attempt)
            !(code && code->on_change == WAFER__CODE_SPEC__ON_CHANGE__run);
 }
 
+/* A sweep that has turned the watch off does not pay for a search in each task. */
+static bool has_copies(const struct attempt *attempt)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    bool is_later_task = start->array_id && start->array_id != start->job;
+
+    return !start->replica && !attempt->spec->program->snapshot &&
+           (is_watched(attempt) || !is_later_task);
+}
+
 /* The two directories of --sync have the same code. Any other fallback may have its own. */
 static uint64_t place_of(const struct attempt *attempt)
 {
@@ -323,7 +333,7 @@ struct step_result prepare_inputs(struct inputs *self, struct path_fault *fault,
     SET(&self->report, place, place_of(attempt));
     self->edits_dir = text_format("%s/" CODE_EDITS, attempt->scratch_dir);
     self->began_us = self->due_us = boottime_us();
-    if (!is_replica && !attempt->spec->program->snapshot)
+    if (has_copies(attempt))
         self->store = store_of(self);
     struct step_result result =
         is_watched(attempt) && !is_replica ? check_code(self, fault, diag) : STEP_DONE;
