@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 60
+plan 61
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -237,6 +237,10 @@ exits 0 && out_has 'system failures: 1, job restarts: 1' &&
     out_has 'skipped 1: is not a valid failure record; first at line 3' &&
     printf '%s\n' job_id,submit,start,end,procs 1,0,0,160,4 | diff - starts.csv >difference
 ok "a record of failures begins when the trace does"
+
+alone replay -o plain --systems 4 --failures failures.csv wide.swf
+exits 0 && err_has 'warning: skipped 1: is not a valid failure record; first at line 3'
+ok "-o plain warns of the failures that it skips"
 
 alone replay --strict --systems 4 --failures failures.csv wide.swf
 exits 65 && err_has 'failures.csv:3: the line is not a valid failure'

@@ -346,13 +346,19 @@ static void print_people(const struct command *command, const Wafer__ReplayRepor
         print_queues(command, replay->items[0]);
 }
 
-/* The records have no column for the skipped lines of the trace, so those go to stderr. */
+static void warn_of_omission(const struct command *command, const Wafer__ReplayOmission *omission)
+{
+    message_note(command, "warning: skipped %s: %s; first at line %" PRIu64,
+                 units_grouped(omission->jobs).text, omission->cause, omission->line);
+}
+
+/* The records have no column for the skipped lines of the inputs, so those go to stderr. */
 static void print_plain(const struct command *command, const Wafer__ReplayReport *replay)
 {
     for (size_t i = 0; i < replay->n_omissions; i++)
-        message_note(command, "warning: skipped %s: %s; first at line %" PRIu64,
-                     units_grouped(replay->omissions[i]->jobs).text, replay->omissions[i]->cause,
-                     replay->omissions[i]->line);
+        warn_of_omission(command, replay->omissions[i]);
+    if (replay->failure_omission)
+        warn_of_omission(command, replay->failure_omission);
     for (size_t i = 0; i < replay->n_changes; i++) {
         owned(free) char *text = trace_page_describe_change(replay->changes[i]);
         message_note(command, "warning: %s", text);
