@@ -247,6 +247,20 @@ def test_details_log_search_comparison_and_roles(site):
     browser.check_console()
 
 
+def test_a_sweep_shows_each_metric_once_under_its_printed_name(site):
+    site.start(speed=1)
+    site.add_systems()
+    site.submit(program("echo train_loss: 1.5 val_loss: 0.2$WAFER_ARRAY_INDEX val_acc: 0.9", name="sweep", array="1-2"))
+    site.wafer("wait", "1")
+    browser = Browser(site, site.wafer("dashboard"))
+    browser.press("2")
+    browser.sees("sweep", "tbody a").click()
+    browser.sees("1_1, with val_loss 0.2100", "[aria-label=Summary]")
+    titles = browser.value("[...document.querySelectorAll('th')].map((cell) => cell.textContent).join(' ')")
+    same(re.findall(r"\w*(?:loss|acc)", titles), ["loss", "val_loss", "val_acc"])
+    browser.check_console()
+
+
 def test_a_sweep_is_summarised_sorted_and_compared_despite_a_diverged_run(site):
     site.start(speed=1)
     site.add_systems()

@@ -222,7 +222,8 @@ hides_loss() {
         as user2 0 -o json $request && ! grep -q '[^0-9]0\.7731' "$folder/out" || return
     done
 }
-detach --data plain sh -c 'echo wafer: step=2 loss=0.7731; sleep 999' && within 30 is "$id" .progress.step 2 && hides_loss
+detach --data plain sh -c 'echo val_acc: 0.77319; echo wafer: step=2 loss=0.7731; sleep 999' &&
+    within 30 is "$id" .progress.step 2 && is "$id" .metrics.val_acc 0.77319 && hides_loss
 ok 'the metrics of a classified job need the read permission'
 
 sed -i 's/^cleared:.*/cleared:x:5100:/' /etc/group && within 30 is "$id" .state HELD && has_event "$id" 'no longer cleared' &&
