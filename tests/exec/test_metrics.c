@@ -56,6 +56,11 @@ static const struct {
       "overlap=2.19 val/top1=0.537" },
     { "│      test_acc       │    0.9700000286    │\n│ test_overlap │ 0.5 │",
       "test_acc=0.9700000286 test_overlap=0.5" },
+    { "Epoch 2/2  ━━━━ 4/4 0:00:00 • 0:00:00 174.86it/s v_num: 0.000 train_loss:    \n"
+      "                                                 0.035 overlap: 0.018       \n"
+      "                                                 val/acc: 1.000 val/f1:\n"
+      "0.5 GiB are free",
+      "train_loss=0.035 overlap=0.018 val/acc=1" },
     /* the Trainer */
     { "{'loss': '0.76', 'grad_norm': '2.5', 'learning_rate': '5e-05', 'epoch': '0.5'}\n"
       "{'eval_loss': 0.5, 'eval_f1': 1, 'eval_runtime': 1.5, 'eval_samples_per_second': 9.5}",

@@ -2,14 +2,16 @@
 
 #include <ctype.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/output/metric_words.h"
 
 #define BOX_LINE "│" /* between the cells of Lightning's table of test results */
-enum { NAME_WORDS = 4, PAIRS_MAX = 2 * LIMIT_METRICS };
+enum { NAME_WORDS = 4, PAIRS_MAX = 2 * LIMIT_METRICS, WRAP_INDENT = 20 };
 
 struct word {
     const char *text;
@@ -313,7 +315,7 @@ static bool may_have_pair(const char *line)
                           strstr(line, "Inf"));
 }
 
-bool printed_metrics_read(struct latest *latest, const char *line)
+static bool read_line(struct latest *latest, const char *line, bool is_rich_bar)
 {
     struct pair pairs[PAIRS_MAX];
     struct scan scan = { .line = line, .pairs = pairs };
@@ -324,9 +326,9 @@ bool printed_metrics_read(struct latest *latest, const char *line)
     if (!scan.count || scan.kinds & WORD_NO_REPORT)
         return false;
     bool is_bar = strstr(line, "it/s") || strstr(line, "s/it") || strstr(line, "s/step");
-    bool is_report = (scan.has_metric && (is_bar || scan.kinds & (WORD_COUNTER | WORD_SPLIT))) ||
-                     (is_bar && strstr(line, " v_num=")) ||
-                     (scan.has_box && scan.kinds & WORD_SPLIT);
+    bool is_report =
+        is_rich_bar || (scan.has_metric && (is_bar || scan.kinds & (WORD_COUNTER | WORD_SPLIT))) ||
+        (is_bar && strstr(line, " v_num=")) || (scan.has_box && scan.kinds & WORD_SPLIT);
 
     for (const struct pair *pair = pairs; pair < pairs + scan.count; pair++) {
         char split[LIMIT_METRIC_BYTES + 1] = "";
@@ -343,4 +345,30 @@ bool printed_metrics_read(struct latest *latest, const char *line)
                     });
     }
     return has_taken;
+}
+
+static void keep_last_name(struct printed_metrics *self, const char *line)
+{
+    const char *end = line + strlen(line);
+
+    while (end > line && end[-1] == ' ')
+        end--;
+    const char *start = end;
+    while (start > line && start[-1] != ' ')
+        start--;
+    bool is_name = end > start && end[-1] == ':' && (size_t)(end - start) < sizeof(self->name);
+    snprintf(self->name, sizeof(self->name), "%.*s", is_name ? (int)(end - start) : 0, start);
+}
+
+bool printed_metrics_read(struct printed_metrics *self, struct latest *latest, const char *line)
+{
+    bool continues = self->is_in_bar && strspn(line, " ") >= WRAP_INDENT;
+
+    /* Lightning prints its metrics after "0:00:01 • 0:00:00 174.86it/s". */
+    self->is_in_bar = continues || (strstr(line, " • ") && strstr(line, "it/s"));
+    if (!self->is_in_bar)
+        return read_line(latest, line, false);
+    owned(free) char *joined = text_format("%s%s", continues ? self->name : "", line);
+    keep_last_name(self, line);
+    return read_line(latest, joined, true);
 }

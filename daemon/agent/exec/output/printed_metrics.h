@@ -11,7 +11,13 @@
 
 #include "exec/output/latest.h"
 
+/* Starts zeroed. */
+struct printed_metrics {
+    bool is_in_bar;                    /* the last line was a part of a Rich bar, which wraps */
+    char name[LIMIT_METRIC_BYTES + 2]; /* its last word, if that is a name and a colon */
+};
+
 /* `line` has no control sequences. Returns true if `latest` took a value. */
-bool printed_metrics_read(struct latest *latest, const char *line);
+bool printed_metrics_read(struct printed_metrics *self, struct latest *latest, const char *line);
 
 #endif

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "exec/output/printed_metrics.h"
 
 #define VALUE(name)    WAFER__PROGRESS_PATTERN__VALUE__##name
 #define VALUES         (VALUE(earlier_steps) + 1)
@@ -468,7 +467,8 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
         progress->has_status_lines = true;
         progress->rank = rank;
     }
-    if (!status && rank <= progress->printing_rank && printed_metrics_read(&progress->latest, line))
+    if (!status && rank <= progress->printing_rank &&
+        printed_metrics_read(&progress->printed, &progress->latest, line))
         progress->printing_rank = rank;
     if (rank > progress->rank)
         return false;

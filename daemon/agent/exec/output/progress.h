@@ -19,6 +19,7 @@
 
 #include "engine/report/metrics.h"
 #include "exec/output/latest.h"
+#include "exec/output/printed_metrics.h"
 #include "exec/output/step_counter.h"
 #include "model/series/curve.h"
 #include "model/series/loss_rise.h"
@@ -79,6 +80,7 @@ struct progress {
     enum first_result first_result; /* the caller sets this */
     struct metrics metrics;
     struct latest latest;
+    struct printed_metrics printed;
     struct sample reported; /* the step and losses of the last line that matched */
     uint64_t finite_step;   /* the last with a finite loss */
     double first_losses[LOSSES_COMPARED];
