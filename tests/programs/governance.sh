@@ -79,6 +79,13 @@ as engineer 77 'wafer audit ls' && as engineer 77 'wafer audit export log' && as
     as auditor 77 'wafer data delete -y 1' && as engineer 0 'wafer events' && ! out_has complaint && as engineer 0 'wafer data delete -y 1'
 ok 'audit and holds need their permissions, and owners can delete their own data'
 
+runs_with() { as engineer 0 "echo 'batch: $1' >c.yaml && wafer run cat c.yaml" && id=$(wafer -o json ls --all --all-users | jq '[.items[].id] | max'); }
+lacks_copy() { ! grep -rqs 'batch: 256' "$folder/spool/work"; }
+runs_with 32 && good=$id && runs_with 256 && as engineer 1 "wafer diff $good $id" && out_has '+batch: 256' &&
+    copies=$(field "$id" .code_copies) && as researcher 1 "cat ${copies#*:}" && as auditor 0 "wafer -o json show $id" && out_has '"code_copies": null' &&
+    as engineer 0 "wafer data delete -y $id" && within 30 lacks_copy
+ok "only a job's owner reads the copies of its code, and they go with its data"
+
 # ---- interactive use and snapshots ----
 
 as engineer 0 'wafer run --detach sh -c "echo ready; exec sleep 999"' && id=$(wafer -o json ls --all-users | jq '[.items[].id] | max') &&

@@ -37,4 +37,7 @@ ok "after a host has failed, the script resumes with both hosts' files"
 cp "$top_srcdir/tests/adapters/toy.py" . && printf '#!/bin/sh\n#SBATCH -N 2\nsrun -N1 -w 10.9.0.1 python3 toy.py\n' >job.sh &&
     id=$(submit --framework transformers --output-dir out job.sh) && ends 0 "$id" && logged "$id" 'trained from 10'
 ok "an adapter resumes the trainer of a step"
+echo 'batch: 32' >c.yaml && printf '#!/bin/sh\n#SBATCH -N 2\nsrun grep 32 c.yaml\n' >job.sh && good=$(submit job.sh) && ends 0 "$good" &&
+    echo 'batch: 256' >c.yaml && id=$(submit job.sh) && ends 1 "$id" && run 1 diff --only code "$good" "$id" && out_has '+batch: 256'
+ok 'diff shows the changed lines of jobs on two hosts'
 finish
