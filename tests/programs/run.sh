@@ -103,9 +103,9 @@ within 20 grep -q waiting attached && kill -INT "$client"
 wait "$client"
 is "$(last_job)" .state CANCELLED
 ok 'Ctrl-C cancels the job'
-spool_is_empty() { [ -z "$(find "$dir/spool/attempts" "$dir"/spool/work/* -mindepth 1 ! -name .identity ! -path '*/.spare-*')" ]; }
+spool_is_empty() { [ -z "$(find "$dir/spool/attempts" "$dir"/spool/work/* -mindepth 1 ! -name .identity ! -path '*/.spare-*' ! -path '*/.code*')" ]; }
 within 20 spool_is_empty
-ok 'nothing is left in the spool'
+ok 'only spare directories and copies of code are left in the spool'
 # The request comes in the second for which background processes may outlive the program.
 program finishes <<'END'
 echo "$WAFER_ATTEMPT" >>attempts
