@@ -10,6 +10,7 @@ libcli_a_SOURCES = \
   cli/client/list_watch.c cli/client/list_watch.h \
   cli/client/listing.c cli/client/listing.h \
   cli/client/ssh.c cli/client/ssh.h \
+  cli/client/stop_request.c cli/client/stop_request.h \
   cli/client/submission.c cli/client/submission.h \
   cli/client/supervisor.c cli/client/supervisor.h \
   cli/client/task.c cli/client/task.h \

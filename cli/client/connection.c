@@ -12,6 +12,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/ssh_command.h"
 #include "base/utf8.h"
 #include "cli/client/accounts.h"
 #include "cli/client/ssh.h"
@@ -27,7 +28,7 @@
 #define ANSWER_TIMEOUT_MS 30000 /* and to the first word: somebody may have to type a password */
 #define REOPEN_TRY_US     (30 * SECOND_US) /* a socket may be there long before its controller is */
 #define REOPEN_PAUSE_MS   200
-#define TAKEOVER_MS       15000 /* for one of several controllers to become the leader */
+#define OPEN_RETRY_MS     15000 /* for a controller to become the leader, or to have room */
 #define SEND_TRIES        5
 #define LOOKUP_ID         UINT64_MAX      /* of requests that callers do not see */
 #define RESEND_PAUSE_US   100000          /* doubles with each try */
@@ -114,6 +115,7 @@ int connection_refused(const struct command *command, int error, const struct di
         return message_fail(command, EXIT_UNREACHABLE,
                             "%s" HINT "'systemctl status waferd' shows what it waits for",
                             diag->text);
+    case -EBUSY: return message_fail(command, EXIT_BUSY, "%s", diag->text);
     case -EPROTONOSUPPORT:
         return message_fail(command, EXIT_PROTOCOL, "%s" HINT "%s", diag->text,
                             command->address->level == LEVEL_PERSONAL
@@ -193,7 +195,7 @@ static int try_open(const struct command *command, unsigned wait_s, int limit_ms
         int r = try_server(&one, 0, limit_ms, ret, diag);
         if (r == 0)
             (*ret)->command = command;
-        if (r >= 0 || r == -EINTR || r == -EACCES || r == -EPROTONOSUPPORT)
+        if (r >= 0 || r == -EINTR || r == -EACCES || r == -EBUSY || r == -EPROTONOSUPPORT)
             return r;
     }
     if (command->ssh_host) /* the callers try again, and each try is a login */
@@ -211,10 +213,10 @@ int connection_open(const struct command *command, struct connection **ret)
 
     if (r)
         return r;
-    int64_t deadline_us = connection_now_us() + (int64_t)timeout_ms(command, TAKEOVER_MS) * 1000;
+    int64_t deadline_us = connection_now_us() + (int64_t)timeout_ms(command, OPEN_RETRY_MS) * 1000;
     do
         r = try_open(command, 0, timeout_ms(command, ANSWER_TIMEOUT_MS), ret, &diag);
-    while (r == -EHOSTDOWN && connection_now_us() < deadline_us &&
+    while ((r == -EHOSTDOWN || r == -EBUSY) && connection_now_us() < deadline_us &&
            wait_for(-1, connection_now_us() + RESEND_PAUSE_US) != NEXT_INTERRUPTED);
     if (r < 0)
         return connection_refused(command, r, &diag);
@@ -307,11 +309,13 @@ static int receive_response(struct connection *connection, Wafer__Response **ret
 
 static int tell_unknown(const struct command *command, int exit, const char *why, const char *key)
 {
+    owned(free) char *word = key ? shell_word(key) : NULL;
+
     if (key)
         return message_fail(command, exit,
                             "%s; the outcome is unknown, and the job may be running" HINT
-                            "to retry safely, repeat the command with --key '%s'",
-                            why, key);
+                            "to retry safely, repeat the command with --key %s",
+                            why, word);
     return message_fail(
         command, exit,
         "%s; the outcome is unknown" HINT "'wafer events' shows whether the change was made", why);
@@ -351,6 +355,11 @@ int connection_tell_end(const struct connection *connection)
     case -EMSGSIZE: return message_fail(connection->command, EXIT_DATA, "%s", connection->why.text);
     default: return message_fail(connection->command, EXIT_UNREACHABLE, "%s", connection->why.text);
     }
+}
+
+bool connection_filters_lists(const struct connection *connection)
+{
+    return client_peer_filters_lists(connection->client);
 }
 
 int connection_fd(const struct connection *connection)

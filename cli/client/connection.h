@@ -40,6 +40,9 @@ int connection_receive(struct connection *connection, Wafer__Response **ret);
 
 int connection_fd(const struct connection *connection); /* to poll beside others */
 
+/* False for a controller of the previous release; see Hello.filters_lists. */
+bool connection_filters_lists(const struct connection *connection);
+
 /* Nothing more can come; it was told. */
 bool connection_is_broken(const struct connection *connection);
 

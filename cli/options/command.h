@@ -364,6 +364,7 @@ struct flag_values {
 
 struct command {
     const char *slurm_name;    /* such as "sbatch", if wafer was called by that name */
+    bool is_bound_to_job;      /* its job ends when it does, as with srun */
     const struct verb *verb;   /* NULL: no verb was given */
     const struct group *group; /* of the verb, or a bare one */
     const char *values[FLAGS]; /* NULL: not given; "" given without a value */

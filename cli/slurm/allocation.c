@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "cli/client/jobs/attach.h"
+#include "cli/client/stop_request.h"
 #include "cli/client/submission.h"
 #include "cli/cmd/submit/submit.h"
 #include "cli/slurm/sbatch.h"
@@ -21,11 +22,6 @@
 #include "model/program_resources.h"
 
 enum { POLL_MS = 200 };
-
-static void cancel_as_by_interrupt(int signal)
-{
-    raise(SIGINT);
-}
 
 /* The command line of scancel, which a signal handler can start without allocating memory. */
 static char *client_path, job_text[24];
@@ -62,27 +58,19 @@ static void announce(const struct command *command, const struct sbatch_call *ca
         fprintf(stderr, "%s: %s %" PRIu64 "%s\n", command->slurm_name, before, id, after);
 }
 
-static volatile sig_atomic_t is_interrupted;
-
-static void on_interrupt(int signal)
-{
-    is_interrupted = 1;
-}
-
 /* Wait until the job runs. It is cancelled after `limit_us`, or on Ctrl-C. */
 static int await_start(const struct command *command, struct connection *connection,
                        Wafer__Target *target, int64_t limit_us)
 {
     int64_t began_us = connection_now_us();
 
-    sigaction(SIGINT, &(struct sigaction){ .sa_handler = on_interrupt, .sa_flags = SA_RESTART },
-              NULL);
     for (;; poll(NULL, 0, POLL_MS)) {
         owned(response_free) Wafer__Response *response = NULL;
         if (connection_show(connection, target, &response))
             return EXIT_FAILURE;
         Wafer__Job__State state = response->show->job->state;
         bool waits = state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
+        bool is_interrupted = stop_request_is_made();
         if (is_interrupted || (waits && connection_now_us() - began_us >= limit_us)) {
             submission_cancel(command, target, NULL);
             return slurm_fail(command, "Unable to allocate resources: %s",
@@ -93,16 +81,12 @@ static int await_start(const struct command *command, struct connection *connect
     }
 }
 
-/* As in Slurm, the job ends with the command: on SIGTERM, on a hangup and when its output is
- * closed. */
 static int follow(struct command *command, struct connection **connection, Wafer__Target *target)
 {
     command->values[FLAG_PROPAGATE_EXIT] = "";
     command->values[FLAG_QUIET] = "";
     int exit =
         attach_jobs(command, connection, &(struct targets){ .items = target, .count = 1 }, false);
-    if (ferror(stdout) || exit == EXIT_BROKEN_PIPE)
-        submission_cancel(command, target, NULL);
     return SLURM_EXIT(exit);
 }
 
@@ -122,13 +106,11 @@ static int run_job(struct command *command, const struct allocation *self,
         return slurm_fail(command, "--immediate: '%s' is not a number of seconds", self->immediate);
     if (!command->out.is_terminal && !self->has_terminal)
         program_set_variable(spec->program, EXACT_OUTPUT_VARIABLE, text_copy("1"));
+    command->is_bound_to_job = true;
     if (submit_send(command, spec, &connection, &response, &job))
         return slurm_fail(command, "Unable to allocate resources");
     Wafer__Target target = target_of_job(job);
-    const struct sigaction once = { .sa_handler = cancel_as_by_interrupt,
-                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART) };
-    sigaction(SIGTERM, &once, NULL);
-    sigaction(SIGHUP, &once, NULL);
+    stop_request_catch(command);
     signal(SIGPIPE, SIG_IGN);
     forward_user_signals(job->id);
     if (call->is_verbose)

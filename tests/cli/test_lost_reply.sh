@@ -13,11 +13,11 @@ exits 0 && echo 7 | out_is && [ "$(keys | wc -l)" -eq 1 ]
 ok 'submit survives four lost replies with one key'
 lose submit 5 >"$folder/script"
 run script submit "$job"
-exits 69 && err_has 'the outcome is unknown' && err_has "--key '$(keys)'"
+exits 69 && err_has 'the outcome is unknown' && err_has "--key $(keys)"
 ok 'after the fifth it prints that key'
 printf -- '--- show\nshow: {job: {id: 7, state: FAILED}}\n--- resume\n' >"$folder/script"
 run script resume 7 --key again --timeout 2s
-exits 69 && err_has "--key 'again'" && asked 'key: again'
+exits 69 && err_has '--key again' && asked 'key: again'
 ok 'a timeout of resume does too'
 lose cancel 1 >"$folder/script"
 run script cancel 7

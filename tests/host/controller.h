@@ -66,7 +66,7 @@ static inline void controller_hang_up(void)
 static inline int on_accept(struct listener *listener, void *userdata, int fd, uid_t uid, gid_t gid,
                             pid_t pid)
 {
-    static const struct link_ops ops = { NULL, on_frame, on_closed };
+    static const struct link_ops ops = { NULL, on_frame, on_closed, NULL };
     const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
                                         .send_bytes = LIMIT_OUTPUT_BYTES };
 

@@ -86,7 +86,7 @@ static void on_closed(struct link *link, void *userdata, int error, const char *
         end->link = link_free(link);
 }
 
-static const struct link_ops ops = { on_ready, on_frame, on_closed };
+static const struct link_ops ops = { on_ready, on_frame, on_closed, NULL };
 
 #define LIMITS                                                                                     \
     {                                                                                              \

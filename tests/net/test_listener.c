@@ -25,6 +25,7 @@
 #define NOBODY     65534
 #define SOMEBODY   4711
 #define PATIENT_MS 120000
+#define PLACES     48 /* of each kind, in server_open() */
 
 /* A server that counts its links. */
 struct server {
@@ -43,6 +44,7 @@ struct guest {
     struct server *server;
     struct link *link;
     uid_t uid;
+    bool waits;
 };
 
 static void guest_ready(struct link *link, void *userdata, const Wafer__Hello *peer)
@@ -58,7 +60,7 @@ static void guest_frame(struct link *link, void *userdata, const uint8_t *bytes,
 
 static void guest_leave(struct guest *guest)
 {
-    listener_gone(guest->server->listener, guest->uid);
+    listener_gone(guest->server->listener, guest->uid, guest->waits);
     guest->server->guest_count--;
     guest->server->gone_count++;
     list_remove(&guest->list);
@@ -74,7 +76,7 @@ static void guest_closed(struct link *link, void *userdata, int error, const cha
 static int on_connection(struct listener *listener, void *userdata, int fd, uid_t uid, gid_t gid,
                          pid_t pid)
 {
-    static const struct link_ops ops = { guest_ready, guest_frame, guest_closed };
+    static const struct link_ops ops = { guest_ready, guest_frame, guest_closed, NULL };
     /* Most guests send no Hello. They must keep their places however long the test takes. */
     static const struct link_limits limits = { .receive_bytes = 1000,
                                                .send_bytes = 1000,
@@ -113,10 +115,14 @@ static void server_init(struct server *server)
 
 static void server_open(struct server *server)
 {
+    struct rlimit limit;
     struct diag diag;
 
     server_init(server);
+    getrlimit(RLIMIT_NOFILE, &limit);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 128, limit.rlim_max });
     ck_assert_msg(server_listen(server, server->place.socket, 0666, &diag) == 0, "%s", diag.text);
+    setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 static void server_done(struct server *server)
@@ -148,6 +154,7 @@ static void check_refusal(int fd, uint32_t exit, const char *message)
     Wafer__Hello *hello = (Wafer__Hello *)raw_take(&in, &wafer__hello__descriptor);
     ck_assert_ptr_nonnull(hello);
     ck_assert_str_eq(hello->program, "waferd 0.1.0");
+    ck_assert_int_eq(hello->is_busy, exit == 75);
     wafer__hello__free_unpacked(hello, NULL);
     Wafer__Response *response = (Wafer__Response *)raw_take(&in, &wafer__response__descriptor);
     ck_assert_ptr_nonnull(response);
@@ -224,7 +231,7 @@ END_TEST
 
 START_TEST(three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a_reason)
 {
-    enum { ALL = 300, PLACES = 2 * LIMIT_CONNECTIONS_PER_UID };
+    enum { ALL = 300 };
     struct server server;
     int fds[ALL];
 
@@ -237,7 +244,7 @@ START_TEST(three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a
         raw_greet(fds[i]);
     LOOP_UNTIL(server.event, server.ready_count == PLACES);
     for (int i = PLACES; i < ALL; i++)
-        check_refusal(fds[i], 75, "has 32 connections");
+        check_refusal(fds[i], 75, "has 48 connections");
 
     /* One leaves, and there is one place again. */
     close(fds[0]);
@@ -246,7 +253,7 @@ START_TEST(three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a
     int late = connect_to(&server);
     loop_settle(server.event);
     ck_assert_uint_eq(server.guest_count, PLACES);
-    check_refusal(late, 75, "has 32 connections");
+    check_refusal(late, 75, "has 48 connections");
     close(late);
     for (int i = 0; i < ALL; i++)
         close(fds[i]);
@@ -255,18 +262,26 @@ START_TEST(three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a
 }
 END_TEST
 
-START_TEST(where_all_are_of_one_uid_it_may_have_more)
+START_TEST(waiting_connections_have_places_of_their_own)
 {
     struct server server;
-    int fds[3 * LIMIT_CONNECTIONS_PER_UID];
+    struct diag diag;
+    int fds[2 * PLACES];
 
     server_open(&server);
-    listener_allow(server.listener, LIMIT_CONNECTIONS);
-    for (size_t i = 0; i < ELEMENTS(fds); i++)
+    for (size_t i = 0; i < ELEMENTS(fds); i++) {
         fds[i] = connect_to(&server);
-    loop_settle(server.event);
-    ck_assert_uint_eq(server.guest_count, ELEMENTS(fds));
-    for (size_t i = 0; i < ELEMENTS(fds); i++)
+        LOOP_UNTIL(server.event, server.guest_count == i + 1);
+        int r = listener_begin_wait(server.listener, geteuid(), &diag);
+        ck_assert_int_eq(r, i < PLACES ? 0 : -EBUSY);
+        CONTAINER_OF(server.guests.previous, struct guest, list)->waits = r == 0;
+    }
+    ck_assert_msg(strstr(diag.text, "has 48 waiting clients"), "%s", diag.text);
+    close(fds[0]);
+    LOOP_UNTIL(server.event, server.gone_count == 1);
+    ck_assert_int_eq(listener_begin_wait(server.listener, geteuid(), &diag), 0);
+    CONTAINER_OF(server.guests.previous, struct guest, list)->waits = true;
+    for (size_t i = 1; i < ELEMENTS(fds); i++)
         close(fds[i]);
     LOOP_UNTIL(server.event, server.guest_count == 0);
     server_done(&server);
@@ -276,7 +291,7 @@ END_TEST
 START_TEST(a_refused_client_that_has_spoken_reads_an_end_of_file_and_no_reset)
 {
     struct server server;
-    int fds[2 * LIMIT_CONNECTIONS_PER_UID + 1];
+    int fds[PLACES + 1];
     owned(buffer_done) struct buffer requests = BUFFER_EMPTY;
 
     for (uint64_t id = 1; id <= 1000; id++)
@@ -303,9 +318,10 @@ START_TEST(a_flood_of_ten_thousand_connections_locks_nobody_else_out)
     struct server server;
 
     /* Other uids take a root to try. */
-    if (geteuid() != 0 || !allow_descriptors(10100))
+    if (geteuid() != 0 || !allow_descriptors(32768))
         return;
-    server_open(&server);
+    server_init(&server);
+    ck_assert_int_eq(server_listen(&server, server.place.socket, 0666, &(struct diag){ 0 }), 0);
     pid_t flood = fork_crowd(&server, SOMEBODY, 10000);
     ck_assert_uint_eq(server.guest_count, LIMIT_CONNECTIONS_PER_UID);
     ck_assert_uint_eq(server.last_uid, SOMEBODY);
@@ -325,23 +341,20 @@ END_TEST
 
 START_TEST(when_all_places_are_taken_those_of_control_are_left)
 {
-    enum { KEPT = 4 * LIMIT_CONNECTIONS_PER_UID };
-    enum { CROWDS = (LIMIT_CONNECTIONS - KEPT) / LIMIT_CONNECTIONS_PER_UID };
+    static const size_t taken[] = { 22, 33, 39, 42, 43, 44, 44 }; /* each gets half of the rest */
     struct server server;
-    pid_t crowds[CROWDS + 1];
+    pid_t crowds[ELEMENTS(taken)];
 
-    if (geteuid() != 0 || !allow_descriptors(LIMIT_CONNECTIONS + 200))
+    if (geteuid() != 0)
         return;
     server_open(&server);
-    for (unsigned i = 0; i < CROWDS; i++)
-        crowds[i] = fork_crowd(&server, SOMEBODY + i, LIMIT_CONNECTIONS_PER_UID);
-    ck_assert_uint_eq(server.guest_count, LIMIT_CONNECTIONS - KEPT);
-
-    crowds[CROWDS] = fork_crowd(&server, SOMEBODY + CROWDS, 1);
-    ck_assert_uint_eq(server.guest_count, LIMIT_CONNECTIONS - KEPT);
+    for (unsigned i = 0; i < ELEMENTS(taken); i++) {
+        crowds[i] = fork_crowd(&server, SOMEBODY + i, PLACES);
+        ck_assert_uint_eq(server.guest_count, taken[i]);
+    }
     int fd = connect_to(&server);
     LOOP_UNTIL(server.event, server.last_uid == 0);
-    ck_assert_uint_eq(server.guest_count, LIMIT_CONNECTIONS - KEPT + 1);
+    ck_assert_uint_eq(server.guest_count, 45);
     close(fd);
     for (unsigned i = 0; i < ELEMENTS(crowds); i++)
         end_crowd(crowds[i]);
@@ -383,7 +396,7 @@ START_TEST(a_connection_that_the_owner_refuses_holds_no_place)
 
     server_open(&server);
     server.refuse = true;
-    for (int i = 0; i < 3 * LIMIT_CONNECTIONS_PER_UID; i++) {
+    for (int i = 0; i < 3 * PLACES; i++) {
         char byte;
         int fd = connect_to(&server);
         loop_settle(server.event);
@@ -595,7 +608,7 @@ int main(void)
     tcase_add_test(tcase, a_connection_comes_with_the_name_that_the_kernel_gives);
     tcase_add_test(tcase,
                    three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a_reason);
-    tcase_add_test(tcase, where_all_are_of_one_uid_it_may_have_more);
+    tcase_add_test(tcase, waiting_connections_have_places_of_their_own);
     tcase_add_test(tcase, a_refused_client_that_has_spoken_reads_an_end_of_file_and_no_reset);
     tcase_add_test(tcase, a_flood_of_ten_thousand_connections_locks_nobody_else_out);
     tcase_add_test(tcase, when_all_places_are_taken_those_of_control_are_left);

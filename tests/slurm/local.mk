@@ -4,7 +4,7 @@ dist_check_SCRIPTS += tests/slurm/cerebras.sh tests/slurm/slurm_torch.sh tests/s
   tests/slurm/slurm_absent.sh \
   tests/slurm/slurm_ssh.sh tests/slurm/batch.sh \
   tests/slurm/batch_slurm.sh tests/slurm/batch_torch.sh tests/slurm/batch_hosts.sh tests/slurm/clients.sh \
-  tests/slurm/commands.sh tests/slurm/jobs.sh tests/slurm/personal.sh tests/slurm/pool.sh
+  tests/slurm/commands.sh tests/slurm/jobs.sh tests/slurm/personal.sh tests/slurm/pool.sh tests/slurm/waiting.sh
 dist_check_SCRIPTS += tests/slurm/shared_host.sh tests/slurm/login.sh tests/slurm/gpu_cluster.sh tests/slurm/slurm_policies.sh
 dist_check_SCRIPTS += tests/slurm/foreign.sh tests/slurm/foreign_away.sh tests/slurm/foreign_move.sh
 dist_check_SCRIPTS += tests/slurm/foreign_native.sh tests/slurm/foreign_scripts.sh tests/slurm/foreign_start.sh
@@ -17,7 +17,8 @@ dist_check_SCRIPTS += tests/slurm/foreign_cloud.sh tests/slurm/foreign_cloud_nat
 EXTRA_DIST += tests/peers/cloud.sh
 EXTRA_DIST += tests/slurm/gpu_cluster_lib.sh tests/bench/gpu_cluster.sh
 EXTRA_DIST += tests/slurm/slurm_lib.sh tests/slurm/batch_lib.sh tests/slurm/clients.py \
-  tests/slurm/commands.txt tests/peers/sshd.sh tests/bench/steps.sh tests/bench/slurm_commands.sh
+  tests/slurm/commands.txt tests/peers/sshd.sh tests/bench/steps.sh tests/bench/slurm_commands.sh tests/bench/names.sh \
+  tests/slurm/waiting.py
 
 if HAVE_CHECK
 check_PROGRAMS += tests/slurm/test_api tests/slurm/test_commands tests/slurm/test_fit

@@ -11,6 +11,7 @@
 #include "base/utf8.h"
 #include "cli/client/jobs/redirection.h"
 #include "cli/client/jobs/watch.h"
+#include "cli/client/stop_request.h"
 #include "cli/client/submission.h"
 #include "cli/client/task.h"
 #include "cli/options/message.h"
@@ -23,12 +24,10 @@
 #define POLL_US (SECOND_US / 4) /* for Ctrl-C */
 enum { TAIL_SEARCH_LINES = 2000, TAIL_LINES = 8, TAIL_LINE_BYTES = 400 };
 
-static volatile sig_atomic_t interrupted;
-
 struct attachment {
     const struct command *command;
     const struct targets *targets;
-    bool with_ranks, is_cancelled, is_running, has_attached;
+    bool with_ranks, is_cancelled, is_running, has_ended, has_attached;
     int64_t deadline_us;
     Wafer__LogsRequest logs;
     struct buffer text; /* an incomplete line */
@@ -138,6 +137,7 @@ static void on_view(struct attachment *self, const Wafer__Job *job)
                      job_reason_name(job->reason->code), job_id_text(job).text);
     self->told_reason = reason;
     self->is_running = job->state == WAFER__JOB__STATE__RUNNING;
+    self->has_ended = job_state_is_terminal(job->state);
 }
 
 static int ask_for_logs(struct connection *connection, Wafer__LogsRequest *body)
@@ -168,9 +168,12 @@ static int cancel(struct attachment *self)
     self->is_cancelled = true;
     all.has_job = true;
     all.job = self->targets->items[0].job; /* without an index, it means the whole array */
-    message_note(self->command, "cancelling job %" PRIu64 "; press Ctrl-C again to stop waiting",
-                 all.job);
-    return submission_cancel(self->command, &all, NULL);
+    int exit = submission_cancel(self->command, &all, NULL);
+    stop_request_settle();
+    if (!exit)
+        message_note(self->command,
+                     "cancelling job %" PRIu64 "; press Ctrl-C again to stop waiting", all.job);
+    return exit;
 }
 
 /* In a second process, which ends with this one, because the output still comes from the log. */
@@ -205,7 +208,7 @@ static int copy_output(struct attachment *self, struct connection **connection)
         if (self->deadline_us >= 0 && connection_now_us() >= self->deadline_us)
             return message_fail(self->command, EXIT_WAIT_TIMEOUT,
                                 "--timeout has expired; the job is still active");
-        if (!exit && interrupted && !self->is_cancelled)
+        if (!exit && stop_request_is_made() && !self->is_cancelled)
             exit = cancel(self);
         if (!response)
             continue;
@@ -263,16 +266,9 @@ static int name_task(const struct command *command, struct connection *connectio
     return exit;
 }
 
-static void on_interrupt(int signal)
-{
-    interrupted = 1;
-}
-
 int attach_jobs(const struct command *command, struct connection **connection,
                 const struct targets *targets, bool with_ranks)
 {
-    const struct sigaction once = { .sa_handler = on_interrupt,
-                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART) };
     owned(warnings_done) struct warnings warnings = { .command = command, .omits_job = true };
     struct attachment self = { .command = command,
                                .warnings = &warnings,
@@ -288,7 +284,7 @@ int attach_jobs(const struct command *command, struct connection **connection,
                                    .userdata = (void *)command };
     int exit = 0, altered = 0;
 
-    sigaction(SIGINT, &once, NULL);
+    stop_request_catch(command);
     for (size_t i = 0; !exit && i < targets->count; i++) {
         wafer__logs_request__init(&self.logs);
         self.logs.target = &targets->items[i];
@@ -304,6 +300,9 @@ int attach_jobs(const struct command *command, struct connection **connection,
             altered = redirection_check_output(command, &self.changes) ?: altered;
     }
     buffer_done(&self.text);
+    /* Such as after a closed output, or a refused stream. */
+    if (exit && command->is_bound_to_job && !self.is_cancelled && !self.has_ended)
+        submission_cancel(command, self.logs.target, NULL);
     if (exit)
         return exit;
     altered = redirection_check_input(command, true) ?: altered;

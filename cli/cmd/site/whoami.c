@@ -62,10 +62,10 @@ static void print_page(const struct command *command, const Wafer__Whoami *who)
         page_field(command, "clearance", clearance_name(who));
     if (limits)
         page_format(command, "limits",
-                    "%" PRIu32 " connections, job files of %" PRIu64 " bytes, %" PRIu32
+                    "%" PRIu32 " connections, %" PRIu32 " waiting clients, job files of %" PRIu64 " bytes, %" PRIu32
                     " tasks per array, %" PRIu32 " systems per job",
-                    limits->connections, limits->job_file_bytes, limits->array_elements,
-                    limits->systems);
+                    limits->connections, limits->has_waiting ? limits->waiting : limits->connections,
+                    limits->job_file_bytes, limits->array_elements, limits->systems);
     if (limits && limits->has_systems_at_once)
         page_format(command, "max in use", "%" PRIu32 " systems", limits->systems_at_once);
     if (limits && limits->has_pending)

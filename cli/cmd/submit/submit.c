@@ -14,6 +14,7 @@
 #include "cli/client/connection.h"
 #include "cli/client/jobs/follow.h"
 #include "cli/client/jobs/redirection.h"
+#include "cli/client/stop_request.h"
 #include "cli/client/submission.h"
 #include "cli/client/jobs/sweep.h"
 #include "cli/client/jobs/vault_outputs.h"
@@ -291,6 +292,8 @@ static int send_spec(const struct command *command, Wafer__JobSpec *spec, const 
         exit = connection_open(command, connection);
     bool knows_paths = !exit && spec->program && !command->ssh_host;
     Wafer__NeededPaths *paths = body.paths = knows_paths ? needed_paths_find(spec) : NULL;
+    if (!exit && (command->is_bound_to_job || is_attached(command)))
+        stop_request_catch(command);
     if (!exit)
         exit = call_submit(command, connection, &request, expected, response);
     wafer__needed_paths__free_unpacked(paths, NULL);

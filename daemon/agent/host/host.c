@@ -641,7 +641,7 @@ static int on_lease(sd_event_source *source, uint64_t usec, void *userdata)
     return 0;
 }
 
-static const struct link_ops ops = { on_ready, on_frame, on_closed };
+static const struct link_ops ops = { on_ready, on_frame, on_closed, NULL };
 static const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
                                            .send_bytes = LIMIT_OUTPUT_BYTES };
 

@@ -18,6 +18,7 @@ libbase_a_SOURCES = \
   daemon/common/base/later.h \
   daemon/common/base/minmax.h \
   daemon/common/base/list.h \
+  daemon/common/base/list_map.c daemon/common/base/list_map.h \
   daemon/common/base/login_mask.c daemon/common/base/login_mask.h \
   daemon/common/base/map.c daemon/common/base/map.h \
   daemon/common/base/memory.c daemon/common/base/memory.h \

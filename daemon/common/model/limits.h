@@ -58,8 +58,12 @@
  * all of them are there again, and take twice as much. */
 #define LIMIT_SPEC_BYTES_PER_UID (256 << 20)
 
-#define LIMIT_CONNECTIONS_PER_UID 16
-#define LIMIT_CONNECTIONS         1024
+/* A connection that has begun a stream counts as waiting, and no longer as a connection. */
+#define LIMIT_CONNECTIONS_PER_UID 4096
+#define LIMIT_WAITING_PER_UID     2048
+#define LIMIT_DESCRIPTORS         65536       /* that the controller asks for */
+#define LIMIT_HELD_BYTES_PER_UID  (256 << 20) /* of unread responses and incomplete requests */
+#define LIMIT_NAMESAKES           1000        /* that are counted for a warning */
 #define LIMIT_CLOSE_MS            2000 /* to take what is left when we close */
 #define LIMIT_FIRST_FRAME_MS      5000
 #define LIMIT_FRAME_MS            30000 /* from its first byte to its last */

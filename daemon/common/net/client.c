@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/buffer.h"
+#include "base/hint.h"
 #include "base/memory.h"
 #include "io/clock.h"
 #include "model/limits.h"
@@ -44,6 +45,11 @@ struct client *client_free(struct client *client)
 const char *client_peer_program(const struct client *client)
 {
     return client->peer->program;
+}
+
+bool client_peer_filters_lists(const struct client *client)
+{
+    return client->peer->filters_lists;
 }
 
 int client_fd(const struct client *client)
@@ -179,6 +185,22 @@ static int greet(struct client *client, const char *role, int64_t deadline_ms, s
     return r < 0 ? r : hello_check_release(client->peer, client->program, diag);
 }
 
+/* The controller's reason follows its Hello. */
+static int read_busy(struct client *client, struct diag *diag)
+{
+    Wafer__Response *response = NULL;
+    int r = client_receive(client, client->timeout_ms, &response, diag);
+
+    if (r < 0)
+        return r;
+    bool is_error = response->body_case == WAFER__RESPONSE__BODY_ERROR;
+    r = diag_fail(diag, -EBUSY, "%s" HINT "%s",
+                  is_error ? response->error->message : "the controller is busy",
+                  is_error && response->error->hint ? response->error->hint : "try again later");
+    wafer__response__free_unpacked(response, NULL);
+    return r;
+}
+
 static int begin(int fd, const char *name, const char *program, const char *role, int timeout_ms,
                  int64_t deadline_ms, struct client **ret, struct diag *diag)
 {
@@ -193,6 +215,8 @@ static int begin(int fd, const char *name, const char *program, const char *role
     if (r < 0)
         return r;
     client->in.limit = LIMIT_RESPONSE_BYTES;
+    if (client->peer->is_busy)
+        return read_busy(client, diag);
 
     *ret = TAKE(client);
     return 0;

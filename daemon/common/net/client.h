@@ -35,6 +35,7 @@ OWNED_DEFINE(client_free, struct client *);
 void client_greet_with(const sigset_t *mask);
 
 const char *client_peer_program(const struct client *client);
+bool client_peer_filters_lists(const struct client *client); /* false for the previous release */
 int client_fd(const struct client *client); /* to poll beside others */
 
 /* Send; requests may be sent ahead of their responses. 0 also when the controller has just gone:

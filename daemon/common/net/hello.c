@@ -9,7 +9,7 @@
 #include "net/frame.h"
 #include "net/unpack.h"
 
-void hello_append(struct buffer *buffer, const char *program, const char *role)
+static void append(struct buffer *buffer, const char *program, const char *role, bool is_busy)
 {
     Wafer__Hello hello = WAFER__HELLO__INIT;
 
@@ -19,9 +19,21 @@ void hello_append(struct buffer *buffer, const char *program, const char *role)
     hello.program = (char *)program;
     hello.role = (char *)role;
     hello.has_reads_busy = hello.reads_busy = true; /* for PREVIOUS_RELEASE */
+    hello.has_filters_lists = hello.filters_lists = true;
+    hello.has_is_busy = hello.is_busy = is_busy;
     assert(strlen(program) <= HELLO_PROGRAM_MAX);
     int r = frame_append(buffer, &hello.base, HELLO_LIMIT_BYTES);
     assert(r == 0);
+}
+
+void hello_append(struct buffer *buffer, const char *program, const char *role)
+{
+    append(buffer, program, role, false);
+}
+
+void hello_append_refusal(struct buffer *buffer, const char *program, bool is_busy)
+{
+    append(buffer, program, NULL, is_busy);
 }
 
 /* The text goes to logs and terminals. */

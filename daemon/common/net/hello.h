@@ -22,6 +22,8 @@
 
 /* `role`: what a client acts with alone; NULL: with all that he has. */
 void hello_append(struct buffer *buffer, const char *program, const char *role);
+/* Of a controller that closes the connection after an Error. `is_busy`: a retry may succeed. */
+void hello_append_refusal(struct buffer *buffer, const char *program, bool is_busy);
 
 /* The peer's Hello out of a frame, to be freed with wafer__hello__free_unpacked().
  * -EPROTO           no Hello, or its program or role is empty, too long or holds control bytes

@@ -39,6 +39,7 @@ struct link {
 
     struct frame_reader in;
     struct buffer out;
+    size_t told_bytes; /* of both, as on_held() knows them */
     bool paused;
     bool out_blocked;        /* the kernel's buffer was full */
     bool out_dead;           /* nobody takes it any more; what was sent to us can still be read */
@@ -87,8 +88,20 @@ static void enter(struct link *link)
     link->depth++;
 }
 
+static void tell_held(struct link *link)
+{
+    size_t bytes = (frame_is_pending(&link->in) ? link->in.held.capacity : 0) +
+                   (link->out.length ? link->out.capacity : 0);
+
+    if (link->state == LINK_CLOSED || !link->ops->on_held || bytes == link->told_bytes)
+        return;
+    link->told_bytes = bytes;
+    link->ops->on_held(link, link->userdata, bytes);
+}
+
 static int leave(struct link *link)
 {
+    tell_held(link);
     if (!--link->depth && link->freed)
         link_destroy(link);
     return 0;
@@ -202,6 +215,7 @@ int link_send(struct link *link, const ProtobufCMessage *message)
     }
     if (r == 0 && !link->out_blocked)
         wake(link);
+    tell_held(link);
     return r;
 }
 

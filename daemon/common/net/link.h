@@ -42,6 +42,9 @@ struct link_ops {
      * sending (0), or a negative errno: -EPROTO bad bytes or a frame cut short, -EPROTONOSUPPORT
      * other version, -EMSGSIZE frame over the limit, -ETIMEDOUT too slow. */
     void (*on_closed)(struct link *link, void *userdata, int error, const char *why);
+    /* May be NULL. Incomplete frames and unsent ones now take `bytes`.
+     * This callback must not use the link. */
+    void (*on_held)(struct link *link, void *userdata, size_t bytes);
 };
 
 struct link_limits {

@@ -5,8 +5,10 @@
 #include <stdbool.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,6 +16,7 @@
 #include "base/hint.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "model/limits.h"
 #include "net/address.h"
 #include "net/frame.h"
@@ -22,8 +25,12 @@
 
 #define BATCH    32                                  /* connections taken in one turn of the loop */
 #define PAUSE_US (100 * UINT64_C(1000))              /* when the process has no descriptor left */
-#define CONTROL  LIMIT_CONNECTIONS_PER_UID           /* more for root, and for our own uid */
-#define KEPT     (2 * 2 * LIMIT_CONNECTIONS_PER_UID) /* of the total, for these two */
+
+/* Connections of one kind. */
+struct places {
+    size_t size, per_uid, taken;
+    struct map counts; /* uid -> how many connections, as a pointer's value */
+};
 
 struct listener {
     sd_event_source *io, *pause;
@@ -34,39 +41,74 @@ struct listener {
     char *program;
     listener_accept_fn accept;
     void *userdata;
-    size_t per_uid;
-    struct map places; /* uid -> how many connections, as a pointer's value */
-    size_t total;
+    struct places active, waiting;
 };
 
 /* ---- places -----------------------------------------------------------------------------------
  */
 
-static size_t places_of(const struct listener *listener, uid_t uid)
+static size_t places_of(const struct places *places, uid_t uid)
 {
-    return (size_t)(uintptr_t)map_get(&listener->places, uid);
+    return (size_t)(uintptr_t)map_get(&places->counts, uid);
 }
 
-static void set_places(struct listener *listener, uid_t uid, size_t count)
+/* One user gets at most half of what the others leave. Root and our own uid may take the rest, and
+ * a sixteenth is kept for them. */
+static size_t places_limit(const struct places *places, uid_t uid)
 {
-    if (count)
-        map_put(&listener->places, uid, (void *)(uintptr_t)count);
-    else
-        map_remove(&listener->places, uid);
+    bool is_control = uid == 0 || uid == geteuid();
+    size_t size = is_control ? places->size : places->size - places->size / 16;
+    size_t left = size - min_u64(size, places->taken - places_of(places, uid));
+
+    return min_u64(places->per_uid, is_control ? left : left / 2);
 }
 
-static bool is_control(uid_t uid)
+static bool places_take(struct places *places, uid_t uid)
 {
-    return uid == 0 || uid == geteuid();
+    size_t count = places_of(places, uid);
+
+    if (count >= places_limit(places, uid))
+        return false;
+    map_put(&places->counts, uid, (void *)(uintptr_t)(count + 1));
+    places->taken++;
+    return true;
 }
 
-void listener_gone(struct listener *listener, uid_t uid)
+static void places_return(struct places *places, uid_t uid)
 {
-    size_t count = places_of(listener, uid);
+    size_t count = places_of(places, uid);
 
     assert(count > 0);
-    set_places(listener, uid, count - 1);
-    listener->total--;
+    if (count > 1)
+        map_put(&places->counts, uid, (void *)(uintptr_t)(count - 1));
+    else
+        map_remove(&places->counts, uid);
+    places->taken--;
+}
+
+/* The two kinds share three quarters of the descriptors. The rest is for files and hosts. */
+static size_t places_of_each_kind(void)
+{
+    struct rlimit files = { .rlim_cur = 1024 };
+
+    getrlimit(RLIMIT_NOFILE, &files);
+    return min_u64(files.rlim_cur, LIMIT_DESCRIPTORS) / 8 * 3;
+}
+
+int listener_begin_wait(struct listener *listener, uid_t uid, struct diag *diag)
+{
+    if (!places_take(&listener->waiting, uid))
+        return diag_fail(diag, -EBUSY,
+                         "uid %u has %zu waiting clients, the most allowed" HINT
+                         "end one, or let one 'wafer wait' wait for many jobs",
+                         (unsigned)uid, places_of(&listener->waiting, uid));
+    places_return(&listener->active, uid);
+    return 0;
+}
+
+void listener_gone(struct listener *listener, uid_t uid, bool has_waited)
+{
+    places_return(has_waited ? &listener->waiting : &listener->active, uid);
 }
 
 /* ---- refusing ---------------------------------------------------------------------------------
@@ -87,7 +129,7 @@ static void refuse(const struct listener *listener, int fd, const char *code, ui
     response.error = &error;
 
     owned(buffer_done) struct buffer out = BUFFER_EMPTY;
-    hello_append(&out, listener->program, NULL);
+    hello_append_refusal(&out, listener->program, status == EX_TEMPFAIL);
     frame_append(&out, &response.base, LIMIT_STRING_BYTES);
     send(fd, buffer_data(&out), out.length, MSG_NOSIGNAL | MSG_DONTWAIT);
 
@@ -100,16 +142,17 @@ static void refuse(const struct listener *listener, int fd, const char *code, ui
     close(fd);
 }
 
-static void refuse_limit(const struct listener *listener, int fd, uid_t uid, size_t limit)
+static void refuse_limit(const struct listener *listener, int fd, uid_t uid)
 {
+    size_t count = places_of(&listener->active, uid);
     owned(free) char *message =
-        limit
+        count
             ? text_format("uid %u has %zu connections to the controller, the most allowed" HINT
                           "close one and try again",
-                          (unsigned)uid, limit)
+                          (unsigned)uid, count)
             : text_format("the controller has reached its connection limit" HINT "try again later");
 
-    refuse(listener, fd, "E_BUSY", 75, message);
+    refuse(listener, fd, "E_BUSY", EX_TEMPFAIL, message);
 }
 
 /* ---- accepting --------------------------------------------------------------------------------
@@ -127,22 +170,11 @@ static void admit(struct listener *listener, int fd)
         return;
     }
 
-    bool control = is_control(uid);
-    size_t limit = listener->per_uid + (control ? CONTROL : 0), count = places_of(listener, uid);
-    if (count >= limit) {
-        refuse_limit(listener, fd, uid, limit);
-        return;
-    }
-    if (listener->total >= LIMIT_CONNECTIONS - (control ? 0 : KEPT)) {
-        refuse_limit(listener, fd, uid, 0);
-        return;
-    }
-
     /* Counted first: the link that the owner makes of it may be gone before it returns. */
-    set_places(listener, uid, count + 1);
-    listener->total++;
-    if (listener->accept(listener, listener->userdata, fd, uid, gid, pid) < 0)
-        listener_gone(listener, uid);
+    if (!places_take(&listener->active, uid))
+        refuse_limit(listener, fd, uid);
+    else if (listener->accept(listener, listener->userdata, fd, uid, gid, pid) < 0)
+        listener_gone(listener, uid, false);
 }
 
 static void pause_accepting(struct listener *listener)
@@ -235,8 +267,9 @@ int listener_new_fd(sd_event *event, int fd, const char *program, listener_accep
     listener->program = text_copy(program);
     listener->accept = accept;
     listener->userdata = userdata;
-    listener->per_uid = LIMIT_CONNECTIONS_PER_UID;
-    listener->places = (struct map)MAP_EMPTY;
+    listener->active.size = listener->waiting.size = places_of_each_kind();
+    listener->active.per_uid = LIMIT_CONNECTIONS_PER_UID;
+    listener->waiting.per_uid = LIMIT_WAITING_PER_UID;
     int r = sd_event_add_io(event, &listener->io, fd, EPOLLIN, on_connection, listener);
     if (r >= 0)
         r = sd_event_add_time_relative(event, &listener->pause, CLOCK_MONOTONIC, PAUSE_US, 0,
@@ -277,11 +310,6 @@ int listener_new(sd_event *event, const char *path, mode_t mode, const char *pro
     return 0;
 }
 
-void listener_allow(struct listener *listener, size_t per_uid)
-{
-    listener->per_uid = per_uid;
-}
-
 /* A successor may have bound the path meanwhile. */
 static void unlink_ours(const struct listener *listener)
 {
@@ -301,7 +329,8 @@ struct listener *listener_free(struct listener *listener)
     sd_event_source_disable_unref(listener->io);
     sd_event_source_disable_unref(listener->pause);
     close(listener->fd);
-    map_done(&listener->places);
+    map_done(&listener->active.counts);
+    map_done(&listener->waiting.counts);
     free(listener->path);
     free(listener->program);
     free(listener);

@@ -1,8 +1,8 @@
 /* listener — a Unix socket that hands out connections.
  *
- * Refuses more than LIMIT_CONNECTIONS_PER_UID connections of one uid, and more than
- * LIMIT_CONNECTIONS in all. Root and our own uid have twice as many each, and that many of the
- * total are kept for them, so that a flood cannot lock out control. Callers whom the kernel cannot
+ * Waiting connections are counted apart from the others, so that they never keep their user from
+ * sending a short request. Each kind has a limit for one uid, and a total that follows from
+ * RLIMIT_NOFILE. No uid but root and our own can use up a total. Callers whom the kernel cannot
  * name (uid 65534 and -1) are refused too. Who is refused gets our Hello and a Response with id 0
  * that holds an Error (exit 75 for limits, 77 for callers), then the end of file.
  * Descriptors passed to us are closed unread.
@@ -37,14 +37,15 @@ int listener_new(sd_event *event, const char *path, mode_t mode, const char *pro
 int listener_new_fd(sd_event *event, int fd, const char *program, listener_accept_fn accept,
                     void *userdata, struct listener **ret, struct diag *diag);
 
-/* So many connections of one uid, instead of LIMIT_CONNECTIONS_PER_UID. */
-void listener_allow(struct listener *listener, size_t per_uid);
+/* Count a connection of `uid` as waiting, until it is gone.
+ * -EBUSY  the user has too many of those; the connection stays as it was */
+int listener_begin_wait(struct listener *listener, uid_t uid, struct diag *diag);
 
 /* Unlinks the socket, if it is still the one that we bound; always NULL. */
 struct listener *listener_free(struct listener *listener);
 OWNED_DEFINE(listener_free, struct listener *);
 
 /* The owner of a link that listener_accept_fn made tells when it is gone. */
-void listener_gone(struct listener *listener, uid_t uid);
+void listener_gone(struct listener *listener, uid_t uid, bool has_waited);
 
 #endif

@@ -5,6 +5,7 @@ libapi_a_SOURCES = \
   daemon/controller/api/audit_export.c daemon/controller/api/audit_export.h \
   daemon/controller/api/audit_filter.c daemon/controller/api/audit_filter.h \
   daemon/controller/api/checkpoint_read.c daemon/controller/api/checkpoint_read.h \
+  daemon/controller/api/client_limits.c daemon/controller/api/client_limits.h \
   daemon/controller/api/dataset_readers.c daemon/controller/api/dataset_readers.h \
   daemon/controller/api/people.c daemon/controller/api/people.h \
   daemon/controller/api/second_person.c daemon/controller/api/second_person.h \

@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "api/client_limits.h"
 #include "api/facts.h"
 #include "api/identity.h"
 #include "api/owners.h"
@@ -23,7 +24,6 @@
 #include "model/message.h"
 #include "model/request.h"
 #include "net/activation.h"
-#include "net/bucket.h"
 #include "net/hello.h"
 #include "net/link.h"
 #include "net/listener.h"
@@ -41,13 +41,6 @@
 #define ANSWERS_QUEUED     (1 << 20) /* bytes; more, and a client must read before it may ask on */
 #define RECORDS_IN_FLIGHT  (1 << 16) /* more, and nobody may: the disk does not keep up */
 #define STREAMS_A_CLIENT   16
-/* What one user may ask for: far more than four clients that never wait for an answer reach. */
-#define REQUESTS_PER_S 500000
-/* Each refusal leaves a record for ever. */
-#define REFUSALS_PER_S   10
-#define REFUSALS_AT_ONCE 10000
-#define USERS_MAX        1024
-#define QUIET_US         UINT64_C(1000000000) /* then both buckets are full again */
 
 struct session {
     struct list link;        /* sessions->all */
@@ -62,16 +55,12 @@ struct session {
     unsigned in_flight;     /* requests without their (last) answer */
     bool serial;            /* the last one may be answered at length: nothing more before that */
     bool closing;
+    bool is_waiting;   /* it has begun a stream; see listener_begin_wait() */
+    size_t held_bytes; /* by its connection */
     char *too_old;               /* why each of its requests is refused; or NULL */
     bool is_identified;          /* its account is known: its requests may be read */
     uint64_t exported;           /* number of the checkpoint whose manifest it had last */
     struct vault_export *export; /* of that checkpoint, between two reads */
-};
-
-struct user {
-    uid_t uid;
-    struct bucket requests, refusals;
-    uint64_t asked_us;
 };
 
 /* A request that waits until all that was decided before it is durable. */
@@ -87,7 +76,8 @@ struct sessions {
     struct listener *listener;
     struct list all, paused, parked;
     struct map by_client; /* client -> session */
-    struct map users;     /* uid -> user */
+    struct client_limits *limits;
+    bool may_hold_too_much; /* a user's connections have grown beyond their limit in this turn */
     size_t count;
     uint64_t next_client;
 };
@@ -112,8 +102,9 @@ static void session_free(struct session *session)
     if (session->connection) {
         sessions->count--;
         link_free(session->connection);
+        client_limits_hold(sessions->limits, session->subject.unix_uid, session->held_bytes, 0);
         if (sessions->listener)
-            listener_gone(sessions->listener, session->subject.unix_uid);
+            listener_gone(sessions->listener, session->subject.unix_uid, session->is_waiting);
     }
     vault_export_free(session->export);
     free((gid_t *)session->subject.groups);
@@ -148,14 +139,6 @@ static void answered(struct session *session)
         session->in_flight--;
     if (session->in_flight == 0)
         session->serial = false;
-}
-
-static void count_refusal(struct session *session)
-{
-    struct user *user = map_get(&session->sessions->users, session->subject.uid);
-
-    if (user)
-        bucket_take(&user->refusals, (uint64_t)daemon_mono_us());
 }
 
 /* A response as its reader gets it. */
@@ -201,7 +184,7 @@ void sessions_reply(struct sessions *sessions, uint64_t client, Wafer__Response 
     if (!response->more)
         answered(session);
     if (response->body_case == WAFER__RESPONSE__BODY_ERROR && response->error->has_event)
-        count_refusal(session);
+        client_limits_refuse(sessions->limits, session->subject.uid, daemon_mono_us());
     owned(outgoing_done) struct outgoing outgoing = outgoing_of(session, response);
     response = &outgoing.response;
     if (session->ops) {
@@ -269,7 +252,10 @@ int sessions_send(struct sessions *sessions, uint64_t client, const Wafer__Respo
     response = &outgoing.response;
     if (session->ops)
         return session->ops->on_part(session->userdata, response);
-    if (link_queued(session->connection) > LIMIT_OUTPUT_BYTES)
+    size_t most = response->body_case == WAFER__RESPONSE__BODY_LOG
+                      ? client_limits_log_bytes(sessions->limits, session->subject.unix_uid)
+                      : LIMIT_OUTPUT_BYTES;
+    if (link_queued(session->connection) > most)
         return -ENOBUFS;
     return link_send(session->connection, &response->base);
 }
@@ -278,6 +264,7 @@ bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t 
 {
     struct session *session = find(sessions, client);
     struct daemon *daemon = sessions->daemon;
+    struct diag diag;
 
     if (!session || session->closing)
         return false;
@@ -287,6 +274,13 @@ bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t 
                              "16 streams are open on this connection" HINT
                              "close one, or open another connection");
         return false;
+    }
+    if (session->connection && !session->is_waiting && sessions->listener) {
+        if (listener_begin_wait(sessions->listener, session->subject.unix_uid, &diag) < 0) {
+            sessions_reply_error(sessions, client, request, "E_BUSY", EX_TEMPFAIL, diag.text);
+            return false;
+        }
+        session->is_waiting = true;
     }
     answered(session);
     if (session->ops)
@@ -309,39 +303,6 @@ static void pause_if_busy(struct session *session)
         return;
     link_read(session->connection, false);
     list_push_tail(&session->sessions->paused, &session->paused_link);
-}
-
-/* A full bucket need not be kept. */
-static void forget_users(struct sessions *sessions, uint64_t now_us)
-{
-    struct user *user;
-    size_t cursor = 0;
-
-    while ((user = map_next(&sessions->users, &cursor))) {
-        if (now_us - user->asked_us > QUIET_US) {
-            map_remove(&sessions->users, user->uid);
-            free(user);
-        }
-    }
-}
-
-static bool may_ask(struct session *session)
-{
-    struct sessions *sessions = session->sessions;
-    uint64_t now_us = (uint64_t)daemon_mono_us();
-    struct user *user = map_get(&sessions->users, session->subject.uid);
-
-    if (!user) {
-        if (map_count(&sessions->users) >= USERS_MAX)
-            forget_users(sessions, now_us);
-        user = NEW(struct user);
-        user->uid = session->subject.uid;
-        bucket_init(&user->requests, REQUESTS_PER_S, REQUESTS_PER_S, now_us);
-        bucket_init(&user->refusals, REFUSALS_PER_S, REFUSALS_AT_ONCE, now_us);
-        map_put(&sessions->users, user->uid, user);
-    }
-    user->asked_us = now_us;
-    return bucket_wait_us(&user->refusals, now_us) == 0 && bucket_take(&user->requests, now_us);
 }
 
 static bool is_watch(const Wafer__Request *request)
@@ -511,7 +472,7 @@ static void receive(struct session *session, Wafer__Request *message)
     } else if (message->body_case == WAFER__REQUEST__BODY_TASK) {
         task_streams_from_client(session->sessions->daemon, session->client, message->task);
         wafer__request__free_unpacked(message, NULL);
-    } else if (!may_ask(session)) {
+    } else if (!client_limits_ask(session->sessions->limits, session->subject.uid, daemon_mono_us())) {
         turn_away(session, message, "E_BUSY",
                   "too many requests, or too many rejected requests" HINT "try again in a second");
     } else if (session->sessions->daemon->journal_stall.text[0]) {
@@ -563,12 +524,23 @@ static void on_closed(struct link *link, void *userdata, int error, const char *
     session_free(session);
 }
 
+static void on_held(struct link *link, void *userdata, size_t bytes)
+{
+    struct session *session = userdata;
+    struct sessions *sessions = session->sessions;
+
+    client_limits_hold(sessions->limits, session->subject.unix_uid, session->held_bytes, bytes);
+    session->held_bytes = bytes;
+    sessions->may_hold_too_much |= client_limits_holds_too_much(sessions->limits, session->subject.unix_uid);
+}
+
 static int on_accept(struct listener *listener, void *userdata, int fd, uid_t uid, gid_t gid,
                      pid_t pid)
 {
     static const struct link_ops ops = { .on_ready = on_ready,
                                          .on_frame = on_frame,
-                                         .on_closed = on_closed };
+                                         .on_closed = on_closed,
+                                         .on_held = on_held };
     static const struct link_limits limits = {
         .receive_bytes = LIMIT_REQUEST_BYTES,
         .send_bytes = LIMIT_RESPONSE_BYTES + LIMIT_OUTPUT_BYTES,
@@ -701,8 +673,30 @@ static void unpark(struct sessions *sessions)
         continue;
 }
 
+/* Closing the largest connection, instead of refusing a new one, lets its user list and cancel jobs. */
+static void close_largest(struct sessions *sessions)
+{
+    struct session *largest = NULL;
+
+    list_foreach (&sessions->all, link) {
+        struct session *session = CONTAINER_OF(link, struct session, link);
+        if (session->held_bytes > (largest ? largest->held_bytes : 0) &&
+            client_limits_holds_too_much(sessions->limits, session->subject.unix_uid))
+            largest = session;
+    }
+    sessions->may_hold_too_much = largest;
+    if (!largest)
+        return;
+    log_write_some(LOG_WARNING, NULL,
+                   "uid %u: client disconnected because the user's connections hold more than %d MiB",
+                   (unsigned)largest->subject.unix_uid, LIMIT_HELD_BYTES_PER_UID >> 20);
+    session_free(largest);
+}
+
 void sessions_turn(struct sessions *sessions)
 {
+    while (sessions->may_hold_too_much)
+        close_largest(sessions);
     unpark(sessions);
     list_foreach_safe (&sessions->paused, link) {
         struct session *session = CONTAINER_OF(link, struct session, paused_link);
@@ -737,6 +731,7 @@ int sessions_new(struct daemon *daemon, struct sessions **ret, struct diag *diag
 
     sessions->daemon = daemon;
     sessions->next_client = 1;
+    sessions->limits = client_limits_new();
     list_init(&sessions->all);
     list_init(&sessions->paused);
     list_init(&sessions->parked);
@@ -791,8 +786,6 @@ size_t sessions_count(const struct sessions *sessions)
 
 struct sessions *sessions_free(struct sessions *sessions)
 {
-    size_t cursor = 0;
-
     if (!sessions)
         return NULL;
     list_foreach_safe (&sessions->all, link)
@@ -802,9 +795,7 @@ struct sessions *sessions_free(struct sessions *sessions)
         wafer__request__free_unpacked(parked->message, NULL);
         free(parked);
     }
-    for (struct user *user; (user = map_next(&sessions->users, &cursor));)
-        free(user);
-    map_done(&sessions->users);
+    client_limits_free(sessions->limits);
     map_done(&sessions->by_client);
     listener_free(sessions->listener);
     free(sessions);

@@ -58,7 +58,7 @@ struct vault_export *sessions_swap_export(struct sessions *sessions, uint64_t cl
 /* One of many, of a stream whose request was answered with sessions_begin_stream().
  * -ENOBUFS  it has enough to read; -ENOTCONN  it is gone */
 int sessions_send(struct sessions *sessions, uint64_t client, const Wafer__Response *response);
-/* False: it has too many streams, and was told so. */
+/* False: it or its user has too many streams, and it was told so. */
 bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t request);
 
 /* The core has the current account of the client's uid, so its requests can be read. */

@@ -5,7 +5,7 @@
 #include <sysexits.h>
 
 #include "base/cleanup.h"
-#include "base/list.h"
+#include "base/list_map.h"
 #include "base/memory.h"
 #include "model/job/list_filter.h"
 #include "model/message.h"
@@ -13,7 +13,8 @@
 enum stream_kind { STREAM_JOB, STREAM_LIST, STREAM_EVENTS };
 
 struct stream {
-    struct list link;         /* streams->all */
+    struct list link;         /* streams->by_job */
+    struct list client_link;  /* streams->by_client */
     struct list stalled_link; /* streams->stalled, while something waits for room */
     enum stream_kind kind;
     struct stream_reader reader;
@@ -29,7 +30,8 @@ struct stream {
 struct streams {
     const struct streams_ops *ops;
     void *userdata;
-    struct list all, stalled;
+    struct map by_job, by_client; /* of list_map.h; job 0 has the streams of many jobs */
+    struct list stalled;
     size_t view_count, event_count;
 };
 
@@ -39,7 +41,6 @@ struct streams *streams_new(const struct streams_ops *ops, void *userdata)
 
     streams->ops = ops;
     streams->userdata = userdata;
-    list_init(&streams->all);
     list_init(&streams->stalled);
     return streams;
 }
@@ -57,7 +58,8 @@ static size_t *count_of(struct streams *streams, const struct stream *stream)
 static void stream_end(struct streams *streams, struct stream *stream)
 {
     --*count_of(streams, stream);
-    list_remove(&stream->link);
+    list_map_remove(&streams->by_job, stream->job, &stream->link);
+    list_map_remove(&streams->by_client, stream->reader.client, &stream->client_link);
     list_remove(&stream->stalled_link);
     if (stream->filter)
         wafer__list_request__free_unpacked(stream->filter, NULL);
@@ -70,20 +72,26 @@ struct streams *streams_free(struct streams *streams)
 {
     if (!streams)
         return NULL;
-    list_foreach_safe (&streams->all, link)
-        stream_end(streams, of_link(link));
+    size_t cursor = 0;
+    for (struct list *list; (list = map_next(&streams->by_client, &cursor));)
+        streams_drop_client(streams,
+                            CONTAINER_OF(list->next, struct stream, client_link)->reader.client);
+    map_done(&streams->by_job);
+    map_done(&streams->by_client);
     free(streams);
     return NULL;
 }
 
 static struct stream *stream_new(struct streams *streams, enum stream_kind kind,
-                                 const struct stream_reader *reader)
+                                 const struct stream_reader *reader, uint64_t job)
 {
     struct stream *stream = NEW(struct stream);
 
     stream->kind = kind;
     stream->reader = *reader;
-    list_push_tail(&streams->all, &stream->link);
+    stream->job = job;
+    list_map_add(&streams->by_job, job, &stream->link);
+    list_map_add(&streams->by_client, reader->client, &stream->client_link);
     list_init(&stream->stalled_link);
     ++*count_of(streams, stream);
     return stream;
@@ -91,13 +99,13 @@ static struct stream *stream_new(struct streams *streams, enum stream_kind kind,
 
 void streams_watch_job(struct streams *streams, const struct stream_reader *reader, uint64_t job)
 {
-    stream_new(streams, STREAM_JOB, reader)->job = job;
+    stream_new(streams, STREAM_JOB, reader, job);
 }
 
 void streams_watch_list(struct streams *streams, const struct stream_reader *reader,
                         const Wafer__ListRequest *filter)
 {
-    struct stream *stream = stream_new(streams, STREAM_LIST, reader);
+    struct stream *stream = stream_new(streams, STREAM_LIST, reader, 0);
 
     stream->filter = (Wafer__ListRequest *)message_copy(&filter->base);
 }
@@ -105,27 +113,20 @@ void streams_watch_list(struct streams *streams, const struct stream_reader *rea
 void streams_watch_events(struct streams *streams, const struct stream_reader *reader, uint64_t job,
                           uint64_t sequence)
 {
-    struct stream *stream = stream_new(streams, STREAM_EVENTS, reader);
+    struct stream *stream = stream_new(streams, STREAM_EVENTS, reader, job);
 
-    stream->job = job;
     stream->sequence = sequence;
 }
 
 void streams_drop_client(struct streams *streams, uint64_t client)
 {
-    list_foreach_safe (&streams->all, link) {
-        if (of_link(link)->reader.client == client)
-            stream_end(streams, of_link(link));
-    }
+    for (struct list *link; (link = list_map_first(&streams->by_client, client));)
+        stream_end(streams, CONTAINER_OF(link, struct stream, client_link));
 }
 
 size_t streams_of_client(const struct streams *streams, uint64_t client)
 {
-    size_t count = 0;
-
-    list_foreach (&streams->all, link)
-        count += of_link(link)->reader.client == client;
-    return count;
+    return list_map_count(&streams->by_client, client);
 }
 
 bool streams_want_views(const struct streams *streams)
@@ -209,7 +210,7 @@ static void tell_list(struct streams *streams, struct stream *stream, const Wafe
     Wafer__JobIds ids = WAFER__JOB_IDS__INIT;
     Wafer__Job *item = (Wafer__Job *)view;
 
-    if (list_shows(stream->filter, view) &&
+    if (list_shows(stream->filter, view) && list_name_matches(stream->filter->name, view->name) &&
         list_matches_labels(stream->filter, view->labels, view->n_labels)) {
         jobs.schema = (char *)"wafer.job.list/v1";
         jobs.n_items = 1;
@@ -227,13 +228,12 @@ static void tell_list(struct streams *streams, struct stream *stream, const Wafe
     stream_tell(streams, stream, &response);
 }
 
-void streams_on_job(struct streams *streams, const Wafer__Job *view, bool removed)
+static void tell_view(struct streams *streams, uint64_t job, const Wafer__Job *view, bool removed)
 {
-    if (!streams_want_views(streams))
-        return;
-    list_foreach_safe (&streams->all, link) {
+    for (struct list *link = list_map_first(&streams->by_job, job), *next; link; link = next) {
         struct stream *stream = of_link(link);
-        if (stream->kind == STREAM_JOB && stream->job == view->id) {
+        next = list_map_next(&streams->by_job, job, link);
+        if (stream->kind == STREAM_JOB) {
             if (streams->ops->sees_job(streams->userdata, stream->reader.client, view))
                 tell_job(streams, stream, view, removed);
             else
@@ -247,6 +247,12 @@ void streams_on_job(struct streams *streams, const Wafer__Job *view, bool remove
     }
 }
 
+void streams_on_job(struct streams *streams, const Wafer__Job *view, bool removed)
+{
+    tell_view(streams, view->id, view, removed);
+    tell_view(streams, 0, view, removed);
+}
+
 static Wafer__EventList event_list(Wafer__Event **items, size_t count)
 {
     Wafer__EventList list = WAFER__EVENT_LIST__INIT;
@@ -257,25 +263,16 @@ static Wafer__EventList event_list(Wafer__Event **items, size_t count)
     return list;
 }
 
-static bool wants_event(const struct streams *streams, const struct stream *stream,
-                        const Wafer__Event *event, const struct sight_object *object)
-{
-    if (stream->job && (!event->has_job || event->job != stream->job))
-        return false;
-    return streams->ops->sees_event(streams->userdata, stream->reader.client, event, object);
-}
-
-void streams_on_event(struct streams *streams, const Wafer__Event *event,
-                      const struct sight_object *object)
+static void tell_event(struct streams *streams, uint64_t job, const Wafer__Event *event,
+                       const struct sight_object *object)
 {
     Wafer__Event *item = (Wafer__Event *)event;
 
-    if (!streams_want_events(streams))
-        return;
-    list_foreach_safe (&streams->all, link) {
+    for (struct list *link = list_map_first(&streams->by_job, job), *next; link; link = next) {
         struct stream *stream = of_link(link);
+        next = list_map_next(&streams->by_job, job, link);
         if (stream->kind != STREAM_EVENTS || event->sequence <= stream->sequence ||
-            !wants_event(streams, stream, event, object))
+            !streams->ops->sees_event(streams->userdata, stream->reader.client, event, object))
             continue;
         Wafer__Response response = WAFER__RESPONSE__INIT;
         Wafer__EventList list = event_list(&item, 1);
@@ -284,6 +281,14 @@ void streams_on_event(struct streams *streams, const Wafer__Event *event,
         stream->sequence = event->sequence;
         stream_tell(streams, stream, &response);
     }
+}
+
+void streams_on_event(struct streams *streams, const Wafer__Event *event,
+                      const struct sight_object *object)
+{
+    if (event->has_job && event->job)
+        tell_event(streams, event->job, event, object);
+    tell_event(streams, 0, event, object);
 }
 
 /* Nothing new came: an empty message says what was missed. */

@@ -6,13 +6,16 @@
 #include <sysexits.h>
 
 #include "base/buffer.h"
+#include "base/memory.h"
 #include "config/http_settings.h"
 #include "config/options.h"
+#include "io/shell_state.h"
 #include "log/log.h"
 #include "main/dev.h"
 #include "main/loop.h"
 #include "main/reload.h"
 #include "main/self_check.h"
+#include "model/limits.h"
 #include "runtime/daemon.h"
 #include "store/store.h"
 
@@ -117,6 +120,8 @@ int main(int argc, char **argv)
     case OPTIONS_CHECK_START:
     case OPTIONS_RUN: break;
     }
+    owned(free) char *files = text_format("nofile=%d,captured=1", LIMIT_DESCRIPTORS);
+    shell_state_set_limits(files, true); /* each waiting client needs a descriptor */
     int status;
     do
         status = options.dev_dir ? run_dev(&options) : run_site(&options);

@@ -9,7 +9,7 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
-#include "base/list.h"
+#include "base/list_map.h"
 #include "base/login_mask.h"
 #include "base/map.h"
 #include "base/memory.h"
@@ -40,6 +40,7 @@ struct log {
 struct reader {
     struct list link;         /* log->readers */
     struct list all_link;     /* logs->readers */
+    struct list client_link;  /* logs->by_client */
     struct list stalled_link; /* logs->stalled, while something waits for room */
     struct logs *logs;
     struct log *log;
@@ -71,6 +72,7 @@ struct logs {
     const struct logs_ops *ops;
     void *userdata;
     struct map logs; /* job -> struct log */
+    struct map by_client; /* the readers, as a list_map */
     struct list readers, stalled;
     struct idle live, ended;
 };
@@ -273,6 +275,7 @@ static void reader_free(struct reader *reader)
     cancel_read(reader);
     list_remove(&reader->link);
     list_remove(&reader->all_link);
+    list_map_remove(&reader->logs->by_client, reader->client, &reader->client_link);
     list_remove(&reader->stalled_link);
     buffer_done(&reader->text);
     buffer_done(&reader->line);
@@ -559,6 +562,7 @@ void logs_serve(struct logs *logs, uint64_t client, uint64_t request, uint64_t j
     log_wake(log);
     list_push_tail(&log->readers, &reader->link);
     list_push_tail(&logs->readers, &reader->all_link);
+    list_map_add(&logs->by_client, client, &reader->client_link);
     list_init(&reader->stalled_link);
     reader->logs = logs;
     reader->log = log;
@@ -603,6 +607,8 @@ void logs_poll(struct logs *logs)
 {
     list_foreach_safe (&logs->readers, link) {
         struct reader *reader = CONTAINER_OF(link, struct reader, all_link);
+        if (!reader->log->attempt) /* the job has not started */
+            continue;
         reader->at_vault_end = false;
         advance(reader);
     }
@@ -615,20 +621,13 @@ bool logs_have_readers(const struct logs *logs)
 
 void logs_drop_client(struct logs *logs, uint64_t client)
 {
-    list_foreach_safe (&logs->readers, link) {
-        struct reader *reader = CONTAINER_OF(link, struct reader, all_link);
-        if (reader->client == client)
-            reader_free(reader);
-    }
+    for (struct list *link; (link = list_map_first(&logs->by_client, client));)
+        reader_free(CONTAINER_OF(link, struct reader, client_link));
 }
 
 size_t logs_of_client(const struct logs *logs, uint64_t client)
 {
-    size_t count = 0;
-
-    list_foreach (&logs->readers, link)
-        count += CONTAINER_OF(link, struct reader, all_link)->client == client;
-    return count;
+    return list_map_count(&logs->by_client, client);
 }
 
 struct logs *logs_free(struct logs *logs)
@@ -642,6 +641,7 @@ struct logs *logs_free(struct logs *logs)
     for (struct log *log; (log = map_next(&logs->logs, &cursor));)
         log_free(logs, log);
     map_done(&logs->logs);
+    map_done(&logs->by_client);
     free(logs);
     return NULL;
 }

@@ -41,7 +41,7 @@
 #define CLOCK_SLACK_S 60
 #define FREE_WARN     (INT64_C(1) << 30)
 #define FREE_FAIL     (INT64_C(64) << 20)
-#define FILES_WANTED  4096 /* connections, workers, and what SQLite opens */
+#define FILES_WANTED  8192 /* for 1,000 waiting clients of one user; see net/listener.c */
 #define MISSING_TOLD  5
 #define EXPIRY_US     (30 * DAY_US)
 #define SELF_CHECK_MS 60000 /* S3 may take 20 s to fail, and a periodic run may come first */
@@ -677,13 +677,13 @@ static void check_limits(struct doctor *doctor, pid_t holder)
         find(doctor, "limits", WARN, geteuid() ? "run as root" : NULL,
              "cannot read the limits of process %d: %s",
              (int)holder, strerror(errno));
-    else if (limit.rlim_cur < FILES_WANTED)
-        find(doctor, "limits", WARN, "set LimitNOFILE=65536 in its unit, or raise ulimit -n",
+    else if (limit.rlim_max < FILES_WANTED)
+        find(doctor, "limits", WARN, "set LimitNOFILE=65536 in its unit, or raise ulimit -Hn",
              "%s can open only %llu files, which limits its connections", whose,
-             (unsigned long long)limit.rlim_cur);
+             (unsigned long long)limit.rlim_max);
     else
         find(doctor, "limits", OK, NULL, "%s can open %llu files", whose,
-             (unsigned long long)limit.rlim_cur);
+             (unsigned long long)limit.rlim_max);
 }
 
 static void check_key(struct doctor *doctor)

@@ -70,7 +70,7 @@ static void agent_close(struct agent_link *agent)
     list_remove(&agent->list_link);
     agent->link = link_free(agent->link);
     if (agent->is_local)
-        listener_gone(agents->listener, agent->uid);
+        listener_gone(agents->listener, agent->uid, false);
     task_streams_from_agent(agents->daemon, agent->number, NULL);
     slurm_pools_agent_closed(agents->slurm, agent->number);
     remote_host_free(agent->remote);
@@ -363,7 +363,6 @@ int agents_new(struct daemon *daemon, struct agents **ret, struct diag *diag)
     int r = listener_new(daemon->event, daemon->settings->agent_socket, 0600, DAEMON_PROGRAM,
                          on_accept, agents, &agents->listener, diag);
     if (r >= 0) {
-        listener_allow(agents->listener, LIMIT_CONNECTIONS); /* all hosts have our uid */
         r = sd_event_add_time_relative(daemon->event, &agents->beat, CLOCK_MONOTONIC,
                                        (uint64_t)daemon->settings->lease_us / BEATS_A_LEASE, 1000,
                                        on_beat, agents);

@@ -469,6 +469,7 @@ void on_whoami(struct request *request)
     view->limits = NEW(Wafer__Whoami__Limits);
     wafer__whoami__limits__init(view->limits);
     SET(view->limits, connections, LIMIT_CONNECTIONS_PER_UID);
+    SET(view->limits, waiting, LIMIT_WAITING_PER_UID);
     SET(view->limits, job_file_bytes, LIMIT_JOB_FILE_BYTES);
     SET(view->limits, array_elements, LIMIT_ARRAY_ELEMENTS);
     SET(view->limits, systems, LIMIT_SYSTEMS);
