@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "cli/client/list_pages.h"
 #include "cli/options/message.h"
 #include "cli/text/user.h"
 #include "cli/view/jobs/job_list.h"
@@ -12,6 +13,7 @@
 #include "cli/view/output.h"
 #include "cli/view/jobs/progress.h"
 #include "model/job/job.h"
+#include "model/job/list_filter.h"
 
 #define DEFAULT_INTERVAL_US (2 * SECOND_US)
 
@@ -83,7 +85,7 @@ static void take_job(struct list_watcher *watcher, Wafer__Job *job)
     size_t i = find(watcher, job->id);
     bool is_known = i < watcher->list.n_items;
 
-    if (!is_known && !job_filter_shows(watcher->filter, job, &watcher->now)) {
+    if (!is_known && !list_matches_rest(watcher->asked, job, watcher->now.us)) {
         wafer__job__free_unpacked(job, NULL);
         return;
     }
@@ -166,19 +168,28 @@ static void draw(struct list_watcher *watcher)
     watcher->next_draw_us = connection_now_us() + watcher->interval_us;
 }
 
+static int ask(struct connection *connection, const Wafer__Request *request)
+{
+    Wafer__ListRequest adapted = list_pages_adapt(connection, request->list);
+    Wafer__Request sent = *request;
+
+    sent.list = &adapted;
+    return connection_send(connection, &sent);
+}
+
 static int begin_again(struct list_watcher *watcher, struct connection **connection,
                        Wafer__Request *request)
 {
     if (connection_reopen(connection, -1) == NEXT_GONE)
         return connection_gone(*connection);
     watcher->began_again = true;
-    return connection_send(*connection, request);
+    return ask(*connection, request);
 }
 
 static int watch(struct list_watcher *watcher, struct connection **connection,
                  Wafer__Request *request)
 {
-    int exit = connection_send(*connection, request);
+    int exit = ask(*connection, request);
 
     while (!exit && output_flush()) {
         owned(response_free) Wafer__Response *response = NULL;

@@ -29,13 +29,9 @@ static int compare_ids(const void *left, const void *right)
 
 static int list_unfinished(struct connection *connection, Wafer__JobList *ret)
 {
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
-    const struct job_filter all = { .name = "*", .limit = UINT64_MAX };
+    const Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+    int exit = list_pages_all(connection, &body, ret);
 
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &body;
-    int exit = list_pages_complete(connection, &request, &all, UINT64_MAX, ret);
     if (ret->n_items)
         qsort(ret->items, ret->n_items, sizeof(void *), compare_ids);
     return exit;

@@ -74,7 +74,7 @@ cpu_us() { # cpu_us NAME PID: of its main thread and of all others
 }
 
 # Each part is a script of that name, which prints its own figures.
-parts='catalog fingerprint growth plan simulate pilot http programs sweep direct personal steps images idle backup_cpu slurm_commands mixed_host'
+parts='catalog fingerprint growth plan simulate pilot http programs sweep direct personal steps images idle backup_cpu slurm_commands names mixed_host'
 parts="$parts gpu_cluster gpu_test preempted loop goodput isolation serving fallback move sync standby hosts"
 
 # run_part PROGRAM ARGUMENT...: keep its figures, even if it fails later.

@@ -18,6 +18,13 @@ run 0 requeue "$second" && within 60 is "$second" ' | .state == "RUNNING" and .a
 ok 'it starts and resumes programs for that controller'
 touch "$folder/go" && has_plain_weights "$first" 1 && has_plain_weights "$second" 2 && has_plain_weights "$third" 1
 ok "they end with a plain run's weights"
+names() { wafer ls -o name "$@" | xargs; }
+is_old() { same "$(names --older-than 1s --name 'lr-*')" "$1"; }
+one=$(start --name lr-1 --hold true) && two=$(start --name lr-2 --hold true) && run 0 cancel "$one" &&
+    same "$(names --all --name 'lr-*')" "$two $one" && same "$(names --name lr-2)" "$two" &&
+    same "$(wafer -o json ls --all --name 'lr-*' --limit 1 | jq .total)" 2 &&
+    within 10 is_old "$one" && run 0 cancel 'lr-*' && is lr-2 .state CANCELLED
+ok 'the client applies the filters that this controller lacks'
 
 rm "$folder/go" && fourth=$(start ./training) && has_step_100 "$fourth" && restart_controller && touch "$folder/go" &&
     has_plain_weights "$fourth" 1

@@ -64,4 +64,40 @@ ok 'a second resume of the array does nothing'
 id=$(start --name pair --array 0-1 --hold true) && run 0 cancel --yes "${id}_0" && run 0 resume "$id" && ends 0 "${id}_1" &&
     same "$(last_job)" $((id + 1)) && run 0 resume -q pair && same "$(cat "$folder/out")" $((id + 2))
 ok 'resume of an array leaves its ended tasks alone while another is active'
+
+# Over 2,000 matches change the query, and over 1,000 need a second page.
+listed() { wafer -o json ls "$@" | jq -r '[.total, .items[].id] | join(" ")'; }
+old=$(start --name wide-a --hold true) && array=$(start --name wide-b --array 1-2100 --hold true) &&
+    other=$(start --name other --hold true) && run 0 cancel --yes "$old" "$array" "$other" &&
+    new=$(start --name wide-c --hold true) && end=$((array + 2099)) &&
+    same "$(listed --all --name wide-a)" "1 $old" && same "$(listed --name 'wide-*')" "1 $new" &&
+    same "$(listed --all --name 'wide-*' --limit 2)" "2102 $new $end" && same "$(listed --all --name '*-[!b]' --state cancelled)" "1 $old" &&
+    same "$(listed --all --name wide-b --limit 1)" "2100 $end" && same "$(listed --all --name 'wide-?' --limit 0)" 2102 &&
+    same "$(wafer ls -o name --all --name 'wide*' | sort -u | wc -l)" 2102 && same "$(listed --all --name "wide'")" 0
+ok 'the controller selects active and ended jobs by name or pattern, and counts them'
+run 65 ls --name "$(printf '%0257d' 0)" && err_has 'at most 256 bytes'
+ok 'it rejects a long pattern'
+
+now() { wafer -o json ls | jq -r .generated_at; }
+lists() { same "$(shift && listed "$@")" "$1"; } # TOTAL_AND_IDS ARGUMENT...
+is_later() { [ "$(now)" != "$1" ]; }
+run 0 cancel "$new" && late=$(start --name wide-d --hold true) &&
+    within 10 lists "2 $new $old" --name 'wide-[acd]' --older-than 1s && same "$(listed --name 'wide-[acd]' --older-than 1000d)" 0 &&
+    first=$(start --name turn --hold true) && second=$(start --name turn --hold true) && run 0 cancel "$first" &&
+    within 10 is_later "$(field "$first" .ended_at)" && cut=$(now) && within 10 is_later "$cut" && run 0 cancel "$second" &&
+    same "$(listed --name turn --older-than "$cut" --limit 1)" "1 $first"
+ok 'it selects jobs by their end'
+
+PATH=$(wafer slurm-path):$PATH
+queued() { squeue -h -o %i -n "$1" | xargs; }
+id=$(sbatch --parsable -H -J 'my run' --wrap true) && same "$(queued 'my run,my run')" "$id" && same "$(queued "wide-d,my run")" "$late $id" &&
+    scontrol update jobid="$id" jobname=renamed && same "$(queued "renamed,$(field "$id" .name)")" "$id" && [ -z "$(queued 'my run')" ] &&
+    kill_daemon && site_begin && same "$(queued renamed)" "$id" && is wide-d .id "$late" && scancel -n renamed &&
+    same "$(sacct -nX -o JobID --name renamed | xargs)" "$id"
+ok "Slurm's commands find a job by its given name, also after a change and a restart"
+
+once=$(start --name twice --hold true) && start --name twice --array 0-2 --hold true >/dev/null && last=$(start --name twice --hold true) &&
+    run 0 cancel "$last" && run 0 show twice && err_has "its newest job, $last, but 2 more with that name are active" &&
+    run 0 cancel "$once" && run 0 show twice && err_has 'but 1 more'
+ok 'the warning counts an array once, also if the newest job has ended'
 finish

@@ -29,6 +29,23 @@ static void add_cause(struct map *causes, Wafer__Job *job)
             map_put(causes, ids[i], job);
 }
 
+/* The oldest job from `first` on that one of `causes` has cancelled, or 0. */
+static int find_first_cancelled(struct connection *connection, const struct map *causes,
+                                uint64_t first, uint64_t *ret)
+{
+    owned(job_items_free) Wafer__JobList *jobs = job_items_new();
+    Wafer__ListRequest filter = WAFER__LIST_REQUEST__INIT;
+
+    filter.states = &(Wafer__Job__State){ WAFER__JOB__STATE__CANCELLED };
+    filter.n_states = 1;
+    int exit = list_pages_range(connection, &filter, first, INT64_MAX, jobs);
+    *ret = 0;
+    for (size_t i = 0; i < jobs->n_items; i++)
+        if (was_cancelled_by(jobs->items[i], causes))
+            *ret = jobs->items[i]->id;
+    return exit;
+}
+
 int cancelled_jobs_note(const struct command *command, struct connection *connection,
                         const Wafer__JobList *failed)
 {
@@ -43,7 +60,9 @@ int cancelled_jobs_note(const struct command *command, struct connection *connec
         add_cause(&causes, failed->items[i]);
         first = failed->items[i]->id < first ? failed->items[i]->id : first;
     }
-    int exit = list_pages_range(connection, &filter, first, INT64_MAX, jobs);
+    int exit = find_first_cancelled(connection, &causes, first, &first);
+    if (!exit && first)
+        exit = list_pages_range(connection, &filter, first, INT64_MAX, jobs);
     runs_link(jobs, &runs);
     for (size_t i = runs.count; i-- > 0;) {
         Wafer__Job *job = runs.items[i].job;

@@ -124,10 +124,10 @@ int dependency_resolve(const struct command *command, Wafer__Dependency *after,
 
     if (!text || job_target_parse(*text, &target) < 0 || !target.name)
         return 0;
-    int exit = job_names_warn(command, target.name);
-    if (exit || (exit = connection_open(command, &connection)) ||
-        (exit = connection_show(connection, &target, &response)))
+    int exit = connection_open(command, &connection);
+    if (exit || (exit = connection_show(connection, &target, &response)))
         return exit;
+    job_names_warn_of_shown(command, target.name, response->show);
     const Wafer__Job *job = response->show->job;
     /* A request with --key must be the same each time. */
     if (dependency_is_divisible(after) && !command_has(command, FLAG_KEY) &&

@@ -10,6 +10,7 @@
 #include "cli/client/list_pages.h"
 #include "cli/options/message.h"
 #include "model/job/job.h"
+#include "model/limits.h"
 #include "model/message.h"
 
 bool job_names_is_pattern(const char *text)
@@ -17,17 +18,13 @@ bool job_names_is_pattern(const char *text)
     return strchr(text, '*');
 }
 
-static int list_named(struct connection *connection, const char *pattern, bool with_ended,
-                      Wafer__JobList *ret)
+static int list_named(struct connection *connection, const char *pattern, Wafer__JobList *ret)
 {
-    const struct job_filter filter = { .name = pattern, .limit = UINT64_MAX };
-    Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
 
-    body.has_ended = body.ended = with_ended;
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &body;
-    return list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
+    SET(&body, ended, true);
+    body.name = (char *)pattern;
+    return list_pages_all(connection, &body, ret);
 }
 
 int job_names_select(const struct command *command, const char *pattern, Wafer__JobList *ret)
@@ -36,7 +33,7 @@ int job_names_select(const struct command *command, const char *pattern, Wafer__
     int exit = connection_open(command, &connection);
 
     if (!exit)
-        exit = list_named(connection, pattern, true, ret);
+        exit = list_named(connection, pattern, ret);
     if (!exit && !ret->n_items)
         exit = message_fail(command, EXIT_NOTHING_MATCHED, "no job of yours matches '%s'", pattern);
     return exit;
@@ -52,35 +49,33 @@ static char *advice(const struct command *command, const char *name)
     return text_format("'wafer ls --name %s' lists them", name);
 }
 
-int job_names_warn(const struct command *command, const char *name)
+void job_names_warn_of_shown(const struct command *command, const char *name,
+                             const Wafer__ShowResponse *show)
 {
-    owned(job_items_free) Wafer__JobList *active = job_items_new();
-    owned(connection_close) struct connection *connection = NULL;
+    uint32_t others = show->namesakes;
+
+    if (!others)
+        return;
+    owned(free) char *text = advice(command, name);
+    message_note(command,
+                 "warning: '%s' means only its newest job, %" PRIu64 ", but %s%" PRIu32
+                 " more with that name %s active; %s",
+                 name, run_submission(show->job), others == LIMIT_NAMESAKES ? "at least " : "",
+                 others, others == 1 ? "is" : "are", text);
+}
+
+int job_names_warn(const struct command *command, struct connection **connection, const char *name)
+{
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Target target = WAFER__TARGET__INIT;
-    size_t others = 0;
-    int exit = connection_open(command, &connection);
+    int exit = *connection ? 0 : connection_open(command, connection);
 
-    if (!exit)
-        exit = list_named(connection, name, false, active);
-    if (exit || !active->n_items)
-        return exit;
     target.name = (char *)name;
-    if ((exit = connection_show(connection, &target, &response)))
-        return exit;
-    uint64_t meant = run_submission(response->show->job), previous = meant;
-    for (size_t i = 0; i < active->n_items; i++) {
-        uint64_t id = run_submission(active->items[i]);
-        others += id != meant && id != previous;
-        previous = id;
-    }
-    owned(free) char *text = advice(command, name);
-    if (others)
-        message_note(command,
-                     "warning: '%s' means only its newest job, %" PRIu64
-                     ", but %zu more with that name %s active; %s",
-                     name, meant, others, others == 1 ? "is" : "are", text);
-    return 0;
+    if (!exit)
+        exit = connection_try_show(*connection, &target, &response);
+    if (response)
+        job_names_warn_of_shown(command, name, response->show);
+    return exit;
 }
 
 /* The IDs of the jobs and arrays that need no second fetch: those in `fetched`, and those with a
@@ -114,7 +109,7 @@ int job_names_warn_of_earlier(const struct command *command, struct connection *
     owned(buffer_done) struct buffer ids = BUFFER_EMPTY;
     uint64_t previous = 0;
     size_t count = 0;
-    int exit = list_named(connection, meant->name, true, all);
+    int exit = list_named(connection, meant->name, all);
     struct map covered = covered_ids(all, fetched);
 
     for (size_t i = 0; i < all->n_items; i++) {

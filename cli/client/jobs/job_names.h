@@ -14,8 +14,12 @@ bool job_names_is_pattern(const char *text);
  * none. `ret` is an empty list. */
 int job_names_select(const struct command *command, const char *pattern, Wafer__JobList *ret);
 
-/* Warn if active jobs have this name besides the one that it means. */
-int job_names_warn(const struct command *command, const char *name);
+/* Warn if active jobs have this name besides the one that it means. `*connection` is opened
+ * if it is NULL. */
+int job_names_warn(const struct command *command, struct connection **connection, const char *name);
+/* The same, if the caller has already asked for the job by that name. */
+void job_names_warn_of_shown(const struct command *command, const char *name,
+                             const Wafer__ShowResponse *show);
 
 /* Warn that a fetch of `meant` by its name leaves out other ended jobs with that name. `fetched`
  * has the jobs that the name selects, such as the latest run of each task. */

@@ -28,17 +28,10 @@ static int list_range(struct connection *connection, uint64_t first, uint64_t be
                       const char *name, Wafer__JobList *ret)
 {
     Wafer__ListRequest filter = WAFER__LIST_REQUEST__INIT;
-    size_t count = 0;
 
     SET(&filter, all_users, !name);
-    int exit = list_pages_range(connection, &filter, first, before, ret);
-    for (size_t i = 0; i < ret->n_items; i++)
-        if (!name || strcmp(ret->items[i]->name, name) == 0)
-            ret->items[count++] = ret->items[i];
-        else
-            wafer__job__free_unpacked(ret->items[i], NULL);
-    ret->n_items = count;
-    return exit;
+    filter.name = (char *)name;
+    return list_pages_range(connection, &filter, first, before, ret);
 }
 
 static int compare_indices(const void *a, const void *b)

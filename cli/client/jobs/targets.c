@@ -17,7 +17,8 @@
 
 #define TARGETS_MAX 100000
 
-static int parse(const struct command *command, const char *text, Wafer__Target *ret)
+static int parse(const struct command *command, struct connection **connection, const char *text,
+                 Wafer__Target *ret)
 {
     wafer__target__init(ret);
     if (job_target_parse(text, ret) < 0)
@@ -29,7 +30,7 @@ static int parse(const struct command *command, const char *text, Wafer__Target 
         return message_fail(command, EXIT_USAGE,
                             "'%s' is an attempt, which only 'wafer logs' accepts; specify the job",
                             text);
-    return ret->name ? job_names_warn(command, ret->name) : 0;
+    return ret->name ? job_names_warn(command, connection, ret->name) : 0;
 }
 
 /* ---- words ---------------------------------------------------------------------------------- */
@@ -126,10 +127,10 @@ int checkpoint_reference_resolve(const struct command *command, char **text)
     bool is_task = target.has_index && !target.has_attempt;
     if (!target.name && !is_task)
         return 0;
-    int exit = is_task ? 0 : job_names_warn(command, name);
-    if (exit || (exit = connection_open(command, &connection)) ||
-        (exit = connection_show(connection, &target, &response)))
+    int exit = connection_open(command, &connection);
+    if (exit || (exit = connection_show(connection, &target, &response)))
         return exit;
+    job_names_warn_of_shown(command, name, response->show);
     const Wafer__Job *job = response->show->job;
     owned(free) char *given = TAKE(*text);
     *text =
@@ -140,15 +141,16 @@ int checkpoint_reference_resolve(const struct command *command, char **text)
 int target_read(const struct command *command, const char *text, Wafer__Target *ret)
 {
     static struct words words;
+    owned(connection_close) struct connection *connection = NULL;
 
     if (text && strcmp(text, "-") != 0)
-        return parse(command, text, ret);
+        return parse(command, &connection, text, ret);
     int exit = text ? words_read(command, "job", &words) : read_newest(command, &words);
     if (!exit && words.count > 1)
         exit = message_fail(command, EXIT_USAGE,
                             "standard input contains %zu jobs, but this command accepts only one",
                             words.count);
-    return exit ? exit : parse(command, words.items[0], ret);
+    return exit ? exit : parse(command, &connection, words.items[0], ret);
 }
 
 int checkpoint_target_read(const struct command *command, const char *text,
@@ -174,6 +176,8 @@ int checkpoint_target_read(const struct command *command, const char *text,
 
 int targets_read(const struct command *command, struct targets *ret)
 {
+    owned(connection_close) struct connection *connection = NULL;
+
     *ret = (struct targets){ .count = 0 };
     int exit = command->target_count ? words_read(command, "job", &ret->words)
                                      : read_newest(command, &ret->words);
@@ -181,7 +185,7 @@ int targets_read(const struct command *command, struct targets *ret)
     ret->count = ret->words.count;
     ret->items = memory_new(ret->count * sizeof(*ret->items) + 1);
     for (size_t i = 0; i < ret->count && !exit; i++)
-        exit = parse(command, ret->words.items[i], &ret->items[i]);
+        exit = parse(command, &connection, ret->words.items[i], &ret->items[i]);
     if (exit)
         targets_done(ret);
     return exit;

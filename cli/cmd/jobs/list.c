@@ -27,6 +27,8 @@
 
 /* Of jobs whose names are all that is asked for: that many rows fit into one answer. */
 #define NAMES_MAX 50000
+/* If a name has more jobs, the first response gives only their number, and pages follow. */
+#define FEW_NAMESAKES 100
 
 /* "running,failed" */
 static int read_states(const struct command *command, Wafer__ListRequest *body)
@@ -121,7 +123,7 @@ static int print_jobs(const struct command *command, const struct job_filter *fi
     for (size_t i = 0; i < jobs->n_items; i++)
         user_fill(jobs->items[i]);
     if (has_limit)
-        exit = list_pages_complete(connection, request, filter, filter->limit, jobs);
+        exit = list_pages_complete(connection, request->list, filter, jobs);
     if (!exit)
         exit = list_order_check(command, &filter->order, jobs);
     if (!exit && wants_csv(command)) {
@@ -180,11 +182,13 @@ static int list_once(const struct command *command, const struct job_filter *fil
 
     Wafer__ListRequest *list = request->list;
     bool is_names = command->format == FORMAT_NAME && !list->ended;
-    bool needs_views = filter->order.is_given || filter->name;
+    bool needs_views = filter->order.is_given || job_filter_lists_newest(filter);
 
     list->has_brief = list->brief = (command->format == FORMAT_TABLE || is_names) && !needs_views;
     if (job_filter_is_given(filter))
-        list->limit = filter->order.is_given        ? LIST_PAGE_JOBS
+        list->limit = filter->ended_before.is_given ? 0
+                      : filter->order.is_given      ? LIST_PAGE_JOBS
+                      : filter->name                ? FEW_NAMESAKES
                       : filter->limit == UINT64_MAX ? NAMES_MAX
                                                     : (uint32_t)filter->limit;
     /* Who takes names from here means to do something to all of them. */
@@ -192,7 +196,10 @@ static int list_once(const struct command *command, const struct job_filter *fil
         list->has_limit = true;
         list->limit = NAMES_MAX;
     }
-    int exit = connection_send(connection, request);
+    Wafer__ListRequest adapted = list_pages_adapt(connection, list);
+    Wafer__Request sent = *request;
+    sent.list = &adapted;
+    int exit = connection_send(connection, &sent);
     system_request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
     system_request.system_list = &system_body;
     if (!exit && wants_systems)
@@ -280,7 +287,6 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
 {
     owned(connection_close) struct connection *connection = NULL;
     owned(job_filter_done) struct job_filter filter = { .label_count = 0 };
-    Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
     int exit = read_filter(command, &body, &filter);
 
@@ -289,17 +295,13 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
         SET(&body, ended, true);
     if (scope == OR_LOST_ACCESS)
         SET(&body, or_lost_access, true);
-    if (!filter.name)
-        filter.name = "*"; /* so that every page is read */
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &body;
     job_filter_delegate(&filter, &body);
     if (!exit)
         exit = connection_open(command, &connection);
     if (!exit)
         exit = find_users(command, connection, &body, current);
     if (!exit)
-        exit = list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
+        exit = list_pages_all(connection, &body, ret);
     free(body.uids);
     free(body.states);
     return exit;

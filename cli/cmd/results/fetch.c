@@ -599,10 +599,8 @@ static int release_dependents(struct fetch *self)
 
     list.states = &(Wafer__Job__State){ WAFER__JOB__STATE__HELD };
     list.n_states = 1;
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &list;
-    const struct job_filter all = { .name = "*", .limit = UINT64_MAX };
-    int exit = list_pages_complete(self->connection, &request, &all, UINT64_MAX, held);
+    SET(&list, awaits_fetch, true);
+    int exit = list_pages_all(self->connection, &list, held);
     for (size_t i = 0; !exit && i < held->n_items; i++) {
         owned(response_free) Wafer__Response *answer = NULL;
         Wafer__Target target = target_of_job(held->items[i]);

@@ -293,14 +293,10 @@ static char *unfinished_jobs(const struct upload *self, struct connection *conne
                              uint64_t first, size_t count)
 {
     Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ListRequest list = WAFER__LIST_REQUEST__INIT;
-    const struct job_filter all = { .name = "*", .limit = UINT64_MAX };
+    const Wafer__ListRequest list = WAFER__LIST_REQUEST__INIT;
     struct names names = { .count = 0 };
 
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &list;
-    list_pages_complete(connection, &request, &all, UINT64_MAX, jobs);
+    list_pages_all(connection, &list, jobs);
     for (size_t i = jobs->n_items; i-- > 0;)
         if (jobs->items[i]->id - first >= count &&
             records_submission_time(&self->records, jobs->items[i]))

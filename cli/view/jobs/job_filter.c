@@ -1,6 +1,5 @@
 #include "cli/view/jobs/job_filter.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,9 +22,15 @@ static int read_labels(const struct command *command, struct job_filter *ret)
     return 0;
 }
 
+bool job_filter_lists_newest(const struct job_filter *filter)
+{
+    return filter->name || filter->ended_before.is_given;
+}
+
 bool job_filter_is_given(const struct job_filter *filter)
 {
-    return filter->name || filter->label_count || filter->since.is_given || filter->order.is_given;
+    return job_filter_lists_newest(filter) || filter->label_count || filter->since.is_given ||
+           filter->order.is_given;
 }
 
 int job_filter_read(const struct command *command, struct job_filter *ret,
@@ -39,8 +44,6 @@ int job_filter_read(const struct command *command, struct job_filter *ret,
         exit = moment_read(command, &ret->since);
     if (!exit)
         exit = moment_read_flag(command, FLAG_OLDER_THAN, command->utc, &ret->ended_before);
-    if (ret->ended_before.is_given && !ret->name)
-        ret->name = "*"; /* so that the client reads and filters every page */
     if (!exit)
         exit = list_order_read(command, &wafer__job__descriptor, &ret->order);
     if (!exit)
@@ -57,6 +60,18 @@ int job_filter_read(const struct command *command, struct job_filter *ret,
     return exit;
 }
 
+static void delegate_moment(const struct moment *moment, struct moment_fields *fields,
+                            Wafer__Time **ret_time, Wafer__Duration **ret_duration)
+{
+    wafer__time__init(&fields->time);
+    wafer__duration__init(&fields->duration);
+    fields->time.us = fields->duration.us = moment->us;
+    if (moment->is_given && moment->is_ago)
+        *ret_duration = &fields->duration;
+    else if (moment->is_given)
+        *ret_time = &fields->time;
+}
+
 void job_filter_delegate(struct job_filter *filter, Wafer__ListRequest *request)
 {
     request->labels = filter->pairs = memory_new(filter->label_count * sizeof(*filter->pairs));
@@ -68,13 +83,11 @@ void job_filter_delegate(struct job_filter *filter, Wafer__ListRequest *request)
         pair->key = text_copy_length(filter->labels[i], length);
         pair->value = text_copy(filter->labels[i] + length + 1);
     }
-    wafer__time__init(&filter->since_time);
-    wafer__duration__init(&filter->since_duration);
-    filter->since_time.us = filter->since_duration.us = filter->since.us;
-    if (filter->since.is_given && filter->since.is_ago)
-        request->submitted_within = &filter->since_duration;
-    else if (filter->since.is_given)
-        request->submitted_since = &filter->since_time;
+    request->name = (char *)filter->name;
+    delegate_moment(&filter->since, &filter->since_fields, &request->submitted_since,
+                    &request->submitted_within);
+    delegate_moment(&filter->ended_before, &filter->end_fields, &request->ended_before,
+                    &request->ended_ago);
 }
 
 void job_filter_done(struct job_filter *filter)
@@ -85,47 +98,19 @@ void job_filter_done(struct job_filter *filter)
     list_order_done(&filter->order);
 }
 
-static bool has_label(const Wafer__Job *job, const char *label)
-{
-    size_t length = strcspn(label, "=");
-
-    for (size_t i = 0; i < job->n_labels; i++)
-        if (strlen(job->labels[i]->key) == length &&
-            memcmp(job->labels[i]->key, label, length) == 0 &&
-            strcmp(job->labels[i]->value, label + length + 1) == 0)
-            return true;
-    return false;
-}
-
-bool job_filter_selects(const struct job_filter *filter, const Wafer__Job *job,
-                        const Wafer__Time *now)
-{
-    if (filter->ended_before.is_given &&
-        (!job->ended_at || moment_is_before(&filter->ended_before, job->ended_at, now)))
-        return false;
-    return !filter->name || (job->name && fnmatch(filter->name, job->name, 0) == 0);
-}
-
-bool job_filter_shows(const struct job_filter *filter, const Wafer__Job *job,
-                      const Wafer__Time *now)
-{
-    for (size_t i = 0; i < filter->label_count; i++)
-        if (!has_label(job, filter->labels[i]))
-            return false;
-    return job_filter_selects(filter, job, now) && moment_is_before(&filter->since, job->submitted_at, now);
-}
-
 static int compare(const void *a, const void *b, void *userdata)
 {
     const struct job_filter *filter = userdata;
     const Wafer__Job *one = *(Wafer__Job *const *)a, *other = *(Wafer__Job *const *)b;
-    int order = list_order_compare(&filter->order, &one->base, &other->base);
 
+    if (!filter->order.is_given)
+        return (one->id < other->id) - (one->id > other->id);
+    int order = list_order_compare(&filter->order, &one->base, &other->base);
     return order ? order : one->id < other->id ? -1 : one->id > other->id;
 }
 
 void job_filter_sort(const struct job_filter *filter, Wafer__Job **jobs, size_t count)
 {
-    if (filter->order.is_given && count > 1)
+    if ((filter->order.is_given || job_filter_lists_newest(filter)) && count > 1)
         qsort_r(jobs, count, sizeof(*jobs), compare, (void *)filter);
 }

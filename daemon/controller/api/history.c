@@ -398,7 +398,7 @@ static bool selects(void *userdata, const Wafer__Job *view)
 {
     const struct job_collection *jobs = userdata;
 
-    return (jobs->filter->all_users || view->uid == jobs->rights->uid) &&
+    return (jobs->filter->all_users || view->uid == jobs->rights->uid) && !jobs->filter->awaits_fetch &&
            list_shows(jobs->filter, view) &&
            sight_job(jobs->rights, WAFER__ROLE__ACTION__show, view);
 }
@@ -473,8 +473,13 @@ static void answer_list(struct daemon *daemon, const struct effect *effect)
                                    .capacity = list->n_items,
                                    .limit = limit_of(request->has_limit, request->limit) };
     bool is_page = request->has_before;
+    int64_t ended_before_us = list_ended_before_us(request, list->generated_at->us);
     const struct store_job_query query = {
         .selects = selects,
+        .name = request->name,
+        .first = request->first < INT64_MAX ? request->first : INT64_MAX,
+        .has_ended_before = ended_before_us < INT64_MAX,
+        .ended_before_us = ended_before_us,
         .labels = request->labels,
         .label_count = request->n_labels,
         .since_us = list_since_us(request, list->generated_at->us),
@@ -572,6 +577,8 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     }
     describe_ended(daemon, effect->client, &job, &show);
     add_warnings(daemon, effect->client, job.view);
+    SET(&show, namesakes,
+        core_namesakes(daemon->core, effect->message->show->target, effect->uid, job.view));
     show.n_events = events.count;
     show.events = events.items;
     response.id = effect->request;

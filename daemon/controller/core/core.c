@@ -29,6 +29,7 @@
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
 #include "core/checkpoint/origins.h"
+#include "core/job/job_names.h"
 #include "core/slurm/advance.h"
 #include "core/placement/places.h"
 #include "core/placement/reserved.h"
@@ -206,6 +207,7 @@ struct core *core_free(struct core *core)
     free(core->queues);
     free(core->pools);
     access_free(core->access);
+    job_names_free(core);
     ids_done(&core->jobs);
     map_done(&core->checkpoints);
     map_done(&core->systems);

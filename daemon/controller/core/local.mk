@@ -94,6 +94,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/job/dependencies.c daemon/controller/core/job/dependencies.h \
   daemon/controller/core/job/holds.c daemon/controller/core/job/holds.h \
   daemon/controller/core/job/images.c daemon/controller/core/job/images.h \
+  daemon/controller/core/job/job_names.c daemon/controller/core/job/job_names.h \
   daemon/controller/core/job/job_limits.c \
   daemon/controller/core/job/mail.c \
   daemon/controller/core/job/redate.c daemon/controller/core/job/redate.h \

@@ -13,7 +13,7 @@ const struct route routes[] = {
       "hold" },
     { "GET", "/jobs", "listJobs", "List the newest jobs; the Link header names the next page",
       ASKS(LIST), GIVES("job.list", job_list),
-      "all_users ended states queue labels submitted_since submitted_within limit before" },
+      "all_users ended name states queue labels submitted_since submitted_within limit before" },
     { "GET", "/jobs/{job}", "showJob", "Show a job", ASKS(SHOW), GIVES("job", job_item) },
     { "GET", "/jobs/{job}/explain", "explainJob", "Explain why a job is pending or has ended",
       ASKS(EXPLAIN), GIVES("explain", explanation_item), "system" },

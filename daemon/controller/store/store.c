@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "store/files/database.h"
+#include "store/history/job_index.h"
 #include "store/inside.h"
 #include "store/files/lock.h"
 #include "store/schema.h"
@@ -99,6 +100,8 @@ static int open_inside(struct store *store, const char *dir, struct diag *diag)
         r = watermark_open(dir, &store->watermark_fd, diag);
     if (r >= 0)
         r = database_open_reader(path, &store->reader, diag);
+    if (r >= 0)
+        job_index_add_functions(store->reader);
     if (r >= 0)
         r = snapshots_open(&store->snapshots, dir, diag);
     if (r >= 0)

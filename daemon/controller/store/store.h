@@ -220,7 +220,10 @@ struct store_job_query {
     Wafer__KeyValue *const *labels; /* a job must have all; at most a few hundred */
     size_t label_count;
     int64_t since_us; /* submitted then or later */
-    uint64_t before;  /* only lower ids; at most INT64_MAX */
+    uint64_t first, before; /* of the ids, half-open; at most INT64_MAX */
+    const char *name; /* a pattern of list_name_matches(), or NULL */
+    bool has_ended_before; /* not with `ret_total` */
+    int64_t ended_before_us;
     size_t limit;
     void (*each)(void *userdata, const Wafer__Job *view); /* borrowed, as of the job's end */
     void *userdata;

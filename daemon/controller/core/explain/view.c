@@ -432,6 +432,15 @@ Wafer__Job *view_row(const struct core *core, const struct job *job)
     return row_new(core, job, true);
 }
 
+uint64_t view_awaited_fetch(const Wafer__JobState *state)
+{
+    const Wafer__ProgramExit *exit = state->outcome ? state->outcome->exit : NULL;
+    bool doubts_other = exit && exit->doubts_directory_of != state->id && !exit->substitute &&
+                        state->has_hold && state->hold == WAFER__HOLD__FOR_DECISION;
+
+    return chain_awaited_dependency(state) ?: doubts_other ? exit->doubts_directory_of : 0;
+}
+
 Wafer__Job *view_job(const struct core *core, const struct job *job)
 {
     const Wafer__JobState *state = &job->state;
@@ -460,11 +469,8 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     const Wafer__ProgramExit *exit = state->outcome ? state->outcome->exit : NULL;
     if (exit && !state->n_systems)
         view->output_host = text_copy(exit->output_host);
-    if (exit && exit->doubts_directory_of && exit->doubts_directory_of != state->id &&
-        !exit->substitute && state->has_hold && state->hold == WAFER__HOLD__FOR_DECISION)
-        SET(view, awaits_fetch_of, exit->doubts_directory_of);
-    if (chain_awaited_dependency(state))
-        SET(view, awaits_fetch_of, chain_awaited_dependency(state));
+    if (view_awaited_fetch(state))
+        SET(view, awaits_fetch_of, view_awaited_fetch(state));
     if (exit && exit->has_code)
         SET(view->exit, code, exit->code);
     if (exit && exit->has_out_of_memory)

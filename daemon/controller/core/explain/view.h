@@ -6,6 +6,7 @@
 
 uint64_t job_step(const struct job *job); /* how far it has come, as far as is known */
 Wafer__Job *view_job(const struct core *core, const struct job *job);
+uint64_t view_awaited_fetch(const Wafer__JobState *state);      /* Job.awaits_fetch_of, or 0 */
 void view_add_command(const struct job *job, Wafer__Job *view); /* view_job() does this itself */
 void view_add_metrics(const struct job *job, Wafer__Job *view);
 /* Only what a table of jobs shows, without the command: a fifth of it. */

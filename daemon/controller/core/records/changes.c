@@ -20,6 +20,7 @@
 #include "core/job/dependencies.h"
 #include "core/checkpoint/origins.h"
 #include "core/attempt/storing.h"
+#include "core/job/job_names.h"
 #include "core/slurm/advance.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
@@ -142,6 +143,7 @@ struct job *job_add(struct core *core, const Wafer__JobState *state, struct spec
     list_init(&job->parked_link);
     ids_put(&core->jobs, state->id, job);
     array_join(core, job);
+    job_names_add(core, job);
     origins_count(core, &job->state, 1);
     if (core->next_job <= state->id)
         core->next_job = state->id + 1;
@@ -175,6 +177,7 @@ void job_free(struct core *core, struct job *job)
     advance_forget(core, job);
     waiters_forget(core, job);
     array_leave(core, job);
+    job_names_remove(core, job);
     ids_remove(&core->jobs, job->state.id);
     job_lost_forget(core, job->state.id);
     hash_replace(core, &job->hash, NULL);
@@ -252,6 +255,7 @@ void job_change(struct core *core, struct job *job, const Wafer__JobState *next,
     origins_count(core, &before, -1);
     job_state_done(&before);
     if (spec) {
+        job_names_change(core, job, spec);
         spec_release(core, job->spec);
         job->spec = spec;
         spec_own(core, spec, job->state.uid);

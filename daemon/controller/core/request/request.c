@@ -13,6 +13,7 @@
 #include "core/explain/replies.h"
 #include "core/governance/job_object.h"
 #include "core/governance/reinstatement.h"
+#include "core/job/job_names.h"
 #include "core/request/request.h"
 #include "model/limits.h"
 
@@ -227,25 +228,12 @@ bool is_for_all(const struct request *request)
     return rights_reach_all(request->rights, request->action);
 }
 
-/* The newest live job of that name; NULL: there is none. */
-static struct job *newest_named(const struct core *core, const char *name, uid_t uid)
-{
-    struct job *newest = NULL;
-    size_t cursor = 0;
-
-    for (struct job *job; name && (job = ids_next(&core->jobs, &cursor));)
-        if (job->state.uid == uid && strcmp(job->spec->message->name, name) == 0 &&
-            (!newest || job->state.id > newest->state.id))
-            newest = job;
-    return newest;
-}
-
 /* The array that is named by its id or name alone, which means all of it. */
 static struct array *array_named(const struct core *core, const Wafer__Target *target, uid_t uid)
 {
     if (target->has_job)
         return target->has_index ? NULL : map_get(&core->arrays, target->job);
-    const struct job *job = newest_named(core, target->name, uid);
+    const struct job *job = job_names_newest(core, uid, target->name);
     return job ? job->array : NULL;
 }
 
@@ -256,7 +244,7 @@ struct job *job_named(const struct core *core, const Wafer__Target *target, uid_
     if (array)
         return CONTAINER_OF(array->elements.next, struct job, array_link);
     if (!target->has_job)
-        return newest_named(core, target->name, uid);
+        return job_names_newest(core, uid, target->name);
     if (!target->has_index)
         return core_job(core, target->job);
     array = map_get(&core->arrays, target->job);

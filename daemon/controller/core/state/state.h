@@ -608,6 +608,7 @@ struct core {
     uint64_t next_job, next_checkpoint;
     uint32_t next_system;
     struct ids jobs;
+    struct name_index *names, *given_names; /* of job/job_names.h */
     struct map checkpoints, systems, keys, specs, deliveries;
     struct map accounts; /* of accounts.c */
     struct map tokens;   /* of tokens.c */

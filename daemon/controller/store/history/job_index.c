@@ -5,6 +5,8 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
+#include "model/job/list_filter.h"
 #include "store/files/database.h"
 #include "store/inside.h"
 
@@ -181,17 +183,75 @@ static int choose_buckets(sqlite3 *database, const struct store_job_query *query
     return r;
 }
 
-/* User text enters the statement as hexadecimal digits only. */
+/* User text enters a statement as hexadecimal digits only. */
+static void append_blob(struct buffer *sql_text, const void *bytes, size_t length)
+{
+    buffer_append_text(sql_text, "x'");
+    for (size_t i = 0; i < length; i++)
+        buffer_format(sql_text, "%02x", ((const uint8_t *)bytes)[i]);
+    buffer_append_text(sql_text, "'");
+}
+
 static void append_label_conditions(struct buffer *where, const struct store_job_query *query)
 {
     for (size_t i = 0; i < query->label_count; i++) {
         owned(buffer_done) struct buffer label = BUFFER_EMPTY;
         append_label(&label, query->labels[i]);
-        buffer_append_text(where, " AND instr(labels, x'");
-        for (size_t k = 0; k < label.length; k++)
-            buffer_format(where, "%02x", buffer_data(&label)[k]);
-        buffer_append_text(where, "')");
+        buffer_append_text(where, " AND instr(labels, ");
+        append_blob(where, buffer_data(&label), label.length);
+        buffer_append_text(where, ")");
     }
+}
+
+static void name_matches(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    sqlite3_result_int(context, list_name_matches((const char *)sqlite3_value_text(values[0]),
+                                                  (const char *)sqlite3_value_text(values[1])));
+}
+
+void job_index_add_functions(sqlite3 *database)
+{
+    sqlite3_create_function(database, "name_matches", 2, SQLITE_UTF8, NULL, name_matches, NULL,
+                            NULL);
+}
+
+/* The index job_by_name serves the part of the pattern before its first wildcard. */
+static char *name_condition(const char *pattern)
+{
+    owned(buffer_done) struct buffer literal = BUFFER_EMPTY, whole = BUFFER_EMPTY;
+    size_t length = list_name_prefix(pattern);
+
+    append_blob(&literal, pattern, length);
+    append_blob(&whole, pattern, strlen(pattern));
+    owned(free) char *prefix = buffer_text(&literal), *all = buffer_text(&whole);
+    if (!pattern[length])
+        return text_format("name = CAST(%s AS TEXT)", prefix);
+    return text_format("name >= CAST(%s AS TEXT) AND name < CAST(%s || x'ff' AS TEXT)"
+                       " AND name_matches(%s, name)",
+                       prefix, prefix, all);
+}
+
+/* A few matches are looked up by their IDs. With many, each page would list them all, so the search
+ * tests the name of each job instead, and soon has a page. */
+static int append_name_condition(sqlite3 *database, const char *buckets, const char *pattern,
+                                 struct buffer *where, struct diag *diag)
+{
+    enum { FEW = 2000 };
+    owned(free) char *condition = name_condition(pattern);
+    owned(free) char *matches =
+        text_format("SELECT id FROM job INDEXED BY job_by_name"
+                    " WHERE uid IN (SELECT uid FROM job_bucket WHERE number IN (%s)) AND %s",
+                    buckets, condition);
+    owned(free) char *probe = text_format("SELECT count(*) FROM (%s LIMIT %d)", matches, FEW + 1);
+    int64_t count = 0;
+    int r = database_integer(database, probe, &count, diag);
+
+    if (count <= FEW)
+        buffer_format(where, " AND id IN (%s)", matches);
+    else
+        buffer_format(where, " AND EXISTS (SELECT 1 FROM job WHERE job.id = job_index.id AND %s)",
+                      condition);
+    return r;
 }
 
 /* What is known of the matching jobs before job_index is read. */
@@ -214,20 +274,21 @@ static int narrow_by_labels(sqlite3 *database, const char *where, struct bounds 
         return r;
     uint64_t end = (uint64_t)sqlite3_column_int64(sets, 2);
     bounds->count = (uint64_t)sqlite3_column_int64(sets, 0);
-    bounds->first = (uint64_t)sqlite3_column_int64(sets, 1);
+    bounds->first = max_u64(bounds->first, (uint64_t)sqlite3_column_int64(sets, 1));
     bounds->before = end < bounds->before ? end : bounds->before;
     return 0;
 }
 
-/* Lowers `*before` to the last id that was passed on. */
-static int emit_jobs(struct store *store, const struct store_job_query *query, const char *from,
-                     uint64_t *before, uint64_t *ret_count, struct diag *diag)
+/* Read as many rows as `*count` lacks, and lower `*before` to the last id. The index has no time of
+ * the end. Returns 1 if a job was skipped for that, so that more rows are needed. */
+static int emit_rows(struct store *store, const struct store_job_query *query, const char *from,
+                     uint64_t *before, uint64_t *count, struct diag *diag)
 {
     owned(sqlite3_finalize) sqlite3_stmt *ids = NULL;
     owned(free) char *text =
         text_format("SELECT id %s AND id < %" PRIu64 " ORDER BY id DESC LIMIT %zu", from, *before,
-                    query->limit);
-    int r = database_prepare(store->reader, text, &ids, diag);
+                    query->limit - *count);
+    int r = database_prepare(store->reader, text, &ids, diag), skipped = 0;
 
     while (r >= 0 && (r = database_next(store->reader, ids, diag)) > 0) {
         Wafer__Job *view;
@@ -235,11 +296,15 @@ static int emit_jobs(struct store *store, const struct store_job_query *query, c
         r = store_history_view(store, *before, &view, diag);
         if (r < 0)
             return r;
-        query->each(query->userdata, view);
+        bool is_late = query->has_ended_before &&
+                       (!view->ended_at || view->ended_at->us >= query->ended_before_us);
+        if (!is_late)
+            query->each(query->userdata, view);
         wafer__job__free_unpacked(view, NULL);
-        (*ret_count)++;
+        skipped |= is_late;
+        *count += !is_late;
     }
-    return r;
+    return r < 0 ? r : skipped;
 }
 
 /* Count the jobs submitted since `since_us`, among the `bounds->count` that match `where`. A row
@@ -278,8 +343,8 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
                        uint64_t *ret_total, struct diag *diag)
 {
     owned(buffer_done) struct buffer numbers = BUFFER_EMPTY;
-    owned(buffer_done) struct buffer conditions = BUFFER_EMPTY;
-    struct bounds bounds = { .before = query->before };
+    owned(buffer_done) struct buffer conditions = BUFFER_EMPTY, all = BUFFER_EMPTY;
+    struct bounds bounds = { .first = query->first, .before = query->before };
     uint64_t count = 0;
     int64_t rest = 0;
     int r = choose_buckets(store->reader, query, &numbers, &bounds.count, diag);
@@ -292,14 +357,19 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
     owned(free) char *where = buffer_text(&conditions);
     if (query->label_count && ret_total) /* a page reads too little of the index to gain from it */
         r = narrow_by_labels(store->reader, where, &bounds, diag);
-    owned(free) char *from =
-        text_format("FROM job_index WHERE submitted_us >= %" PRId64 " AND %s AND id >= %" PRIu64,
-                    query->since_us, where, bounds.first);
-    if (r >= 0)
-        r = emit_jobs(store, query, from, &bounds.before, &count, diag);
+    buffer_format(&all,
+                  "FROM job_index WHERE submitted_us >= %" PRId64 " AND %s AND id >= %" PRIu64,
+                  query->since_us, where, bounds.first);
+    if (query->has_ended_before)
+        buffer_format(&all, " AND submitted_us < %" PRId64, query->ended_before_us);
+    if (r >= 0 && query->name)
+        r = append_name_condition(store->reader, list, query->name, &all, diag);
+    owned(free) char *from = buffer_text(&all);
+    while (r >= 0 && (r = emit_rows(store, query, from, &bounds.before, &count, diag)) > 0)
+        continue;
     if (r < 0 || !ret_total)
         return r;
-    if (count == query->limit && query->before < INT64_MAX) {
+    if (count == query->limit && (query->before < INT64_MAX || query->first || query->name)) {
         owned(free) char *text =
             text_format("SELECT count(*) %s AND id < %" PRIu64, from, bounds.before);
         r = database_integer(store->reader, text, &rest, diag);

@@ -30,5 +30,7 @@ void job_index_forget(struct job_index *index);
 
 /* Add every ended job to an empty index. */
 int job_index_build(sqlite3 *database, struct diag *diag);
+/* For the connection of store_history_jobs(). */
+void job_index_add_functions(sqlite3 *database);
 
 #endif

@@ -5,12 +5,14 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "core/explain/view.h"
 #include "core/governance/datasets.h"
 #include "core/governance/job_object.h"
 #include "core/governance/lineage.h"
 #include "core/attempt/attempts.h"
 #include "core/job/holds.h"
+#include "core/job/job_names.h"
 #include "core/request/request.h"
 #include "core/request/data/request_data.h"
 #include "model/series/curve.h"
@@ -45,6 +47,14 @@ Wafer__ShowResponse *show_new(struct request *request, Wafer__Job *view, const s
     return show;
 }
 
+uint32_t core_namesakes(const struct core *core, const Wafer__Target *target, uid_t uid,
+                        const Wafer__Job *meant)
+{
+    return target->name ? job_names_count(core, uid, target->name,
+                                          meant->has_array_id ? meant->array_id : meant->id)
+                        : 0;
+}
+
 void on_show(struct request *request)
 {
     const struct facts *facts;
@@ -55,6 +65,8 @@ void on_show(struct request *request)
         view_add_start(request->core, job, view);
         Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_SHOW);
         response->show = show_new(request, view, job);
+        SET(response->show, namesakes,
+            core_namesakes(request->core, request->message->show->target, request->uid, view));
         effect_reply(request->core, request->input, response);
     } else if (facts) {
         hand_on(request, EFFECT_HISTORY, facts->state->id);
@@ -137,18 +149,19 @@ static bool is_listed(struct request *request, const struct job *job)
 {
     const Wafer__ListRequest *asked = request->message->list;
 
-    if ((job->state.uid != request->uid && !asked->all_users) || !permits(request, job))
+    if (job->state.id < asked->first || (asked->has_before && job->state.id >= asked->before) ||
+        (job->state.uid != request->uid && !asked->all_users) ||
+        (asked->awaits_fetch && !view_awaited_fetch(&job->state)))
         return false;
     if (!list_has_user(asked, job->state.uid) ||
         !list_has_project(asked, job->spec->message->project) ||
         (asked->queue && strcmp(job_queue(job), asked->queue) != 0))
         return false;
-    if ((asked->has_before && job->state.id >= asked->before) ||
-        job->state.submitted_us < list_since_us(asked, request->core->now_us) ||
+    if (job->state.submitted_us < list_since_us(asked, request->core->now_us) ||
         !list_matches_labels(asked, job->spec->message->labels, job->spec->message->n_labels))
         return false;
     /* One that has ended and is still in memory, for its last checkpoint, is in history already. */
-    if (job_state_is_terminal(job->state.state))
+    if (job_state_is_terminal(job->state.state) || !permits(request, job))
         return false;
     if (!asked->n_states || (asked->or_lost_access && hold_is_for_access(job)))
         return true;
@@ -165,23 +178,50 @@ static int by_id(const void *a, const void *b)
 }
 
 struct listed {
+    struct request *request;
     struct job **jobs; /* by rising ids, unless none is to be shown */
-    size_t total, shown;
+    size_t total, shown, capacity;
 };
+
+static void consider(void *userdata, struct job *job)
+{
+    struct listed *listed = userdata;
+
+    if (!job || !is_listed(listed->request, job))
+        return;
+    ARRAY_RESERVE(listed->jobs, listed->total, listed->capacity);
+    listed->jobs[listed->total++] = job;
+}
+
+/* A name or a short range of IDs spares the walk over all jobs. */
+static void find_jobs(struct listed *listed)
+{
+    struct core *core = listed->request->core;
+    const Wafer__ListRequest *asked = listed->request->message->list;
+    uint64_t before = min_u64(asked->has_before ? asked->before : UINT64_MAX, core->next_job);
+    size_t cursor = 0;
+
+    if (list_ended_before_us(asked, core->now_us) < INT64_MAX || before <= asked->first)
+        return;
+    if (asked->name)
+        job_names_match(core, asked->name, consider, listed);
+    else if (before - asked->first < ids_count(&core->jobs))
+        for (uint64_t id = asked->first; id < before; id++)
+            consider(listed, core_job(core, id));
+    else
+        for (struct job *job; (job = ids_next(&core->jobs, &cursor));)
+            consider(listed, job);
+}
 
 static void list_jobs(struct request *request, struct listed *ret)
 {
     const Wafer__ListRequest *asked = request->message->list;
     size_t limit = asked->has_limit ? asked->limit : LIST_DEFAULT;
-    size_t cursor = 0;
 
     if (limit > LIST_MAX)
         limit = LIST_MAX;
-    *ret =
-        (struct listed){ .jobs = memory_new(ids_count(&request->core->jobs) * sizeof(*ret->jobs)) };
-    for (struct job *job; (job = ids_next(&request->core->jobs, &cursor));)
-        if (is_listed(request, job))
-            ret->jobs[ret->total++] = job;
+    *ret = (struct listed){ .request = request };
+    find_jobs(ret);
     ret->shown = ret->total < limit ? ret->total : limit;
     if (ret->shown)
         qsort(ret->jobs, ret->total, sizeof(*ret->jobs), by_id);
@@ -241,6 +281,16 @@ void on_list(struct request *request)
     if (asked->n_labels > LIST_LABELS_MAX) {
         answer_error(request, "E_FIELD", EX_DATAERR, NULL,
                      text_format("a filter may have at most %d labels", LIST_LABELS_MAX));
+        return;
+    }
+    if (asked->name && strlen(asked->name) > LIST_NAME_BYTES) {
+        answer_error(request, "E_FIELD", EX_DATAERR, NULL,
+                     text_format("a name or pattern may have at most %d bytes", LIST_NAME_BYTES));
+        return;
+    }
+    if ((asked->ended_before || asked->ended_ago) && !asked->has_before) {
+        answer_error(request, "E_FIELD", EX_DATAERR, NULL,
+                     text_copy("only a page, with `before`, can select jobs by their end"));
         return;
     }
     list_jobs(request, &listed);

@@ -1,11 +1,13 @@
 /* The active jobs of a JobTable. api/job_table.c adds the ended ones. */
 #include <stdlib.h>
+#include <string.h>
 #include <sysexits.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/explain/view.h"
 #include "core/job/dependencies.h"
+#include "core/job/job_names.h"
 #include "core/request/request.h"
 #include "core/usage/resource_use.h"
 #include "model/message.h"
@@ -13,6 +15,7 @@
 enum { PAGE_ROWS = 20000, PAGE_BYTES = LIMIT_RESPONSE_BYTES / 4, FILTER_VALUES = 1000 };
 
 struct selection {
+    struct request *request;
     struct job **jobs;
     size_t count, capacity;
 };
@@ -28,6 +31,13 @@ static void consider(struct request *request, const Wafer__Target *target, struc
         return;
     ARRAY_RESERVE(selection->jobs, selection->count, selection->capacity);
     selection->jobs[selection->count++] = job;
+}
+
+static void consider_namesake(void *userdata, struct job *job)
+{
+    struct selection *selection = userdata;
+
+    consider(selection->request, NULL, job, selection);
 }
 
 static int by_id(const void *a, const void *b)
@@ -74,6 +84,32 @@ static void select_named(struct request *request, struct selection *selection)
     }
 }
 
+static void select_by_names(struct selection *selection)
+{
+    const Wafer__JobTableRequest *asked = selection->request->message->job_table;
+
+    for (size_t i = 0; i < asked->n_names; i++) {
+        size_t first = 0;
+        while (strcmp(asked->names[first], asked->names[i]) != 0)
+            first++;
+        if (first == i)
+            job_names_walk(selection->request->core, asked->names[i], consider_namesake, selection);
+    }
+}
+
+/* A job may have been found by both of its names. */
+static void sort_once_each(struct selection *selection)
+{
+    size_t count = 0;
+
+    if (selection->count)
+        qsort(selection->jobs, selection->count, sizeof(*selection->jobs), by_id);
+    for (size_t i = 0; i < selection->count; i++)
+        if (!count || selection->jobs[i] != selection->jobs[count - 1])
+            selection->jobs[count++] = selection->jobs[i];
+    selection->count = count;
+}
+
 static Wafer__JobRow *row_of(struct request *request, const struct job *job)
 {
     const Wafer__JobTableRequest *asked = request->message->job_table;
@@ -97,16 +133,18 @@ static Wafer__JobRow *row_of(struct request *request, const struct job *job)
 
 static void add_active_jobs(struct request *request, Wafer__JobTable *table)
 {
-    struct selection selection = { .count = 0 };
+    const Wafer__JobTableRequest *asked = request->message->job_table;
+    struct selection selection = { .request = request };
     size_t cursor = 0, bytes = 0, done = 0;
 
-    if (request->message->job_table->n_jobs)
+    if (asked->n_jobs)
         select_named(request, &selection);
+    else if (asked->n_names)
+        select_by_names(&selection);
     else
         for (struct job *job; (job = ids_next(&request->core->jobs, &cursor));)
             consider(request, NULL, job, &selection);
-    if (selection.count)
-        qsort(selection.jobs, selection.count, sizeof(*selection.jobs), by_id);
+    sort_once_each(&selection);
     table->rows = memory_new((selection.count + 1) * sizeof(*table->rows));
     while (done < selection.count && done < PAGE_ROWS && bytes < PAGE_BYTES) {
         Wafer__JobRow *row = row_of(request, selection.jobs[done++]);
