@@ -233,13 +233,13 @@ static char *name_condition(const char *pattern)
 
 /* A few matches are looked up by their IDs. With many, each page would list them all, so the search
  * tests the name of each job instead, and soon has a page. */
-static int append_name_condition(sqlite3 *database, const char *buckets, const char *pattern,
-                                 struct buffer *where, struct diag *diag)
+static int append_named_jobs(sqlite3 *database, const char *buckets, const char *pattern,
+                             struct buffer *from, struct diag *diag)
 {
     enum { FEW = 2000 };
     owned(free) char *condition = name_condition(pattern);
     owned(free) char *matches =
-        text_format("SELECT id FROM job INDEXED BY job_by_name"
+        text_format("SELECT id AS named FROM job INDEXED BY job_by_name"
                     " WHERE uid IN (SELECT uid FROM job_bucket WHERE number IN (%s)) AND %s",
                     buckets, condition);
     owned(free) char *probe = text_format("SELECT count(*) FROM (%s LIMIT %d)", matches, FEW + 1);
@@ -247,9 +247,11 @@ static int append_name_condition(sqlite3 *database, const char *buckets, const c
     int r = database_integer(database, probe, &count, diag);
 
     if (count <= FEW)
-        buffer_format(where, " AND id IN (%s)", matches);
+        buffer_format(from, "FROM (%s) CROSS JOIN job_index WHERE id = named AND", matches);
     else
-        buffer_format(where, " AND EXISTS (SELECT 1 FROM job WHERE job.id = job_index.id AND %s)",
+        buffer_format(from,
+                      "FROM job_index WHERE EXISTS"
+                      " (SELECT 1 FROM job WHERE job.id = job_index.id AND %s) AND",
                       condition);
     return r;
 }
@@ -357,13 +359,14 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
     owned(free) char *where = buffer_text(&conditions);
     if (query->label_count && ret_total) /* a page reads too little of the index to gain from it */
         r = narrow_by_labels(store->reader, where, &bounds, diag);
-    buffer_format(&all,
-                  "FROM job_index WHERE submitted_us >= %" PRId64 " AND %s AND id >= %" PRIu64,
-                  query->since_us, where, bounds.first);
+    if (!query->name)
+        buffer_append_text(&all, "FROM job_index WHERE");
+    else if (r >= 0)
+        r = append_named_jobs(store->reader, list, query->name, &all, diag);
+    buffer_format(&all, " submitted_us >= %" PRId64 " AND %s AND id >= %" PRIu64, query->since_us,
+                  where, bounds.first);
     if (query->has_ended_before)
         buffer_format(&all, " AND submitted_us < %" PRId64, query->ended_before_us);
-    if (r >= 0 && query->name)
-        r = append_name_condition(store->reader, list, query->name, &all, diag);
     owned(free) char *from = buffer_text(&all);
     while (r >= 0 && (r = emit_rows(store, query, from, &bounds.before, &count, diag)) > 0)
         continue;
