@@ -40,6 +40,14 @@ ok 'a hundred srun commands at once succeed on a busy pool'
 seq 60 | xargs -P 60 -I{} sbatch -Q -H --wrap true && has_jobs 60 && scancel -u "$(id -un)"
 ok 'sixty submissions at once succeed'
 
+# The script stops its parent, so that its srun has blocked SIGTERM and has no task yet.
+blocks_term() { [ $((0x$(sed -n 's/^SigBlk:.*\(....\)$/\1/p' "/proc/$1/status") & 0x4000)) != 0 ]; }
+id=$(sbatch --parsable -n 2 --wrap 'kill -STOP $PPID; echo $$ $PPID >pids; exec srun sleep 999') && within 30 test -s pids &&
+    read -r step parent <pids && within 30 blocks_term "$step" && scancel "$id" &&
+    within 30 logged "$id" 'stopping the batch script' && { kill -CONT "$parent" 2>/dev/null || :; } &&
+    within 60 is "$id" .state CANCELLED && run 0 events "$id" && ! out_has 'grace period expired'
+ok 'a cancellation reaches the tasks that srun is just starting'
+
 run 0 queue stop wafer --reason test && sruns 40 true && within 60 has_jobs 40
 for client in $clients; do kill "$client" && kill "$client"; done 2>/dev/null
 successes 0 && has_jobs 0

@@ -423,6 +423,9 @@ int srun_main(int argc, char **argv)
     srun_warn_of_mpi(&self.options, self.step.task_count);
     int signals = signals_open();
     start_tasks(&self);
+    /* Even a direct signal has missed the tasks, if it came before they existed. */
+    for (int signal; (signal = signals_read(signals, NULL));)
+        signal_tasks(&self, signal);
     enter_report_refusal(false);
     if (self.options.has_terminal)
         terminal_make_raw();

@@ -86,11 +86,13 @@ static int stop_signal(const Wafer__Program *program)
     return program->stop_signal < ELEMENTS(signals) ? signals[program->stop_signal] : SIGTERM;
 }
 
-/* SIGTERM tells a server to wait for the programs of its task, which may outlive their shell. */
+/* SIGTERM tells a server to wait for the programs of its task, which may outlive their shell. Its
+ * value is the signal for a task that the server has yet to start. */
 static void begin_stage(struct job_processes *job, int signal, enum reach reach)
 {
     for (size_t i = 0; i < job->server_count; i++)
-        kill(job->servers[i], SIGTERM);
+        sigqueue(job->servers[i], SIGTERM,
+                 (union sigval){ .sival_int = reach == TO_SCRIPT ? 0 : signal });
     delivery_done(&job->delivery);
     deliver(job, signal, reach, &job->delivery);
 }

@@ -240,6 +240,18 @@ static bool turn(struct task *task, int signals)
     return !task->exited_us || task->outputs[0] >= 0 || task->outputs[1] >= 0;
 }
 
+/* A stop that began before the fork has not found the task; see begin_stage() in step/stop.c. */
+static void pass_early_stop(struct task *task, int signals)
+{
+    struct signalfd_siginfo info;
+
+    while (signals_next(signals, &info)) {
+        task->is_signalled = true;
+        if (info.ssi_code == SI_QUEUE && info.ssi_int)
+            signal_task(task, info.ssi_int);
+    }
+}
+
 int task_serve(struct wire *wire, char **main_command, const Wafer__RunLaunch *launch)
 {
     owned(task_frame_free) Wafer__TaskFrame *first = wire_receive(wire);
@@ -260,6 +272,8 @@ int task_serve(struct wire *wire, char **main_command, const Wafer__RunLaunch *l
     if (task.pid == 0)
         become_task(first->start, main_command, launch);
     fcntl(task.input, F_SETFL, O_NONBLOCK);
+    if (!task.is_main)
+        pass_early_stop(&task, signals);
     while (turn(&task, signals))
         continue;
     if (launch && !task.is_signalled) /* as Slurm does at the end of a step */
