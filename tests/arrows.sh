@@ -22,7 +22,7 @@ engine  plan batch model base
 policy  model base
 scheduler base
 core    plan scheduler policy batch model base
-store   core model base
+store   core batch model base
 vault   io net archive model base
 net     model base
 io      base

@@ -10,7 +10,7 @@ unset -f wafer
 
 submit_half() { # NAME
     wafer run -q -d --hold --name "$1-sweep" --array "1-$quarter" true &&
-        seq "$quarter" | xargs -P 4 -I{} wafer run -q -d --hold --name "$1-{}" true
+        seq "$quarter" | xargs -P 8 -I{} wafer run -q -d --hold --name "$1-{}" true
 }
 { submit_half ended && wafer cancel -q --yes --mine && submit_half run; } >/dev/null || exit
 id_of() { wafer -o json show "$1" | jq .item.id; }

@@ -25,8 +25,13 @@ one=$(start --name lr-1 --hold true) && two=$(start --name lr-2 --hold true) && 
     same "$(wafer -o json ls --all --name 'lr-*' --limit 1 | jq .total)" 2 &&
     within 10 is_old "$one" && run 0 cancel 'lr-*' && is lr-2 .state CANCELLED
 ok 'the client applies the filters that this controller lacks'
+ln -s "$top_builddir/wafer" sbatch && ln -s "$top_builddir/wafer" sacct &&
+    given=$(./sbatch --parsable -H -J 'my run' --wrap true) && run 0 cancel "$given"
+ok 'it records a batch job whose given name differs from its name'
 
 rm "$folder/go" && fourth=$(start ./training) && has_step_100 "$fourth" && restart_controller && touch "$folder/go" &&
     has_plain_weights "$fourth" 1
 ok 'so does one that runs through the upgrade of the controller'
+same "$(./sacct -nX -S now-1day -o JobID --name 'my run' | xargs)" "$given"
+ok 'the upgrade has indexed the given name'
 finish

@@ -95,6 +95,11 @@ id=$(sbatch --parsable -H -J 'my run' --wrap true) && same "$(queued 'my run,my 
     kill_daemon && site_begin && same "$(queued renamed)" "$id" && is wide-d .id "$late" && scancel -n renamed &&
     same "$(sacct -nX -o JobID --name renamed | xargs)" "$id"
 ok "Slurm's commands find a job by its given name, also after a change and a restart"
+accounted() { sacct -nX -S now-1day -o JobID --name "$1" | xargs; }
+other=$(sbatch --parsable -H -J "it's mine" --wrap true) && scancel "$other" && same "$(accounted "it's mine")" "$other" &&
+    same "$(accounted "renamed,it's mine,wide-a")" "$old $id $other" && [ -z "$(accounted 'my run')" ] &&
+    same "$(accounted wide-b | wc -w)" "$(sacct -nX -j "$array" -o JobID | wc -w)"
+ok 'sacct finds ended jobs by either name'
 
 once=$(start --name twice --hold true) && start --name twice --array 0-2 --hold true >/dev/null && last=$(start --name twice --hold true) &&
     run 0 cancel "$last" && run 0 show twice && err_has "its newest job, $last, but 2 more with that name are active" &&

@@ -19,6 +19,13 @@ const char *batch_given_name(const Wafer__JobSpec *spec)
     return given ? given : spec->name;
 }
 
+const char *batch_differing_name(const Wafer__JobSpec *spec)
+{
+    const char *given = spec->name ? batch_given_name(spec) : NULL;
+
+    return given && strcmp(given, spec->name) != 0 ? given : NULL;
+}
+
 bool batch_has_warning(const Wafer__JobSpec *spec)
 {
     return spec->program && spec->program->batch &&

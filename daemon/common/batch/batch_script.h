@@ -34,6 +34,7 @@ bool batch_system_has_name(const Wafer__System *system, const char *name);
 
 /* The name as it was given to sbatch, which may be any text. For other jobs it is spec->name. */
 const char *batch_given_name(const Wafer__JobSpec *spec);
+const char *batch_differing_name(const Wafer__JobSpec *spec); /* the same; NULL if it is the name */
 
 /* Whether the job is a script with #SBATCH --signal. Its checkpoint.grace is that option's time. */
 bool batch_has_warning(const Wafer__JobSpec *spec);

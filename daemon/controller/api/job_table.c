@@ -100,9 +100,10 @@ int job_table_add_ended(struct daemon *daemon, const struct effect *effect, stru
         page.cursor.target = asked->after->target;
     }
     table->rows = memory_resize(table->rows, table->n_rows + PAGE_JOBS, sizeof(*table->rows));
-    int r = asked->n_jobs ? read_named(&page, diag)
-                          : store_history_ended_since(daemon->store, page.cursor.ended_us,
-                                                      page.cursor.job, add_job, &page, diag);
+    int r = asked->n_jobs
+                ? read_named(&page, diag)
+                : store_history_ended_since(daemon->store, page.cursor.ended_us, page.cursor.job,
+                                            asked->names, asked->n_names, add_job, &page, diag);
     if (is_full(&page))
         table->next = MESSAGE_COPY(&page.cursor);
     wafer__job_spec__free_unpacked(page.spec, NULL);

@@ -113,8 +113,13 @@ static const char *const steps[] = {
     /* No table changes. An older release must refuse this journal: it would forget the stored groups
      * of users, and end a hold for lost access in a project that has lost its last binding. */
     "",
-    /* credential  the packed Credential of the request, if one caused the event */
-    "ALTER TABLE event ADD COLUMN credential BLOB; ALTER TABLE submission ADD COLUMN credential BLOB;",
+    /* credential        the packed Credential of the request, if one caused the event
+     * given_name, name  of a job file in which they differ; see job_index.h */
+    "ALTER TABLE event ADD COLUMN credential BLOB; ALTER TABLE submission ADD COLUMN credential BLOB;"
+    "ALTER TABLE spec ADD COLUMN given_name TEXT; ALTER TABLE spec ADD COLUMN name TEXT;"
+    "UPDATE spec SET given_name = spec_given_name(body), name = spec_name(body)"
+    " WHERE spec_given_name(body) IS NOT NULL;"
+    "CREATE INDEX spec_by_given_name ON spec (given_name, name) WHERE given_name IS NOT NULL;",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))
@@ -178,6 +183,7 @@ int schema_upgrade(sqlite3 *database, struct diag *diag)
     if (r < 0)
         return r;
     storage_add_functions(database);
+    job_index_add_functions(database);
     for (; version < VERSION; version++) {
         r = run_step(database, version, diag);
         if (r < 0)

@@ -235,9 +235,11 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
 /* Gets an ended job, which is borrowed. Returns false to end the search. */
 typedef bool store_ended_fn(void *userdata, int64_t recorded_us, const Wafer__JobState *state,
                             const Wafer__Job *view);
-/* The jobs in the order in which their ends were recorded, after (`recorded_us`, `job`). */
+/* The jobs in the order in which their ends were recorded, after (`recorded_us`, `job`).
+ * If there are `names`, it may omit the jobs whose name and given name are not among them. */
 int store_history_ended_since(struct store *store, int64_t recorded_us, uint64_t job,
-                              store_ended_fn *each, void *userdata, struct diag *diag);
+                              char *const *names, size_t name_count, store_ended_fn *each,
+                              void *userdata, struct diag *diag);
 /* Job `id`, or the ended tasks of array `id`, by rising ids above `after`. `recorded_us` is 0. */
 int store_history_of_submission(struct store *store, uint64_t id, uint64_t after,
                                 store_ended_fn *each, void *userdata, struct diag *diag);

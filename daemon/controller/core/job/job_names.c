@@ -116,13 +116,9 @@ static void index_free(struct name_index *index)
     free(index);
 }
 
-/* NULL unless it differs from the job's name. */
 static const char *given_name(const struct spec *spec)
 {
-    const char *given =
-        spec->message && spec->message->name ? batch_given_name(spec->message) : NULL;
-
-    return given && strcmp(given, spec->message->name) != 0 ? given : NULL;
+    return spec->message ? batch_differing_name(spec->message) : NULL;
 }
 
 void job_names_add(struct core *core, struct job *job)

@@ -46,7 +46,7 @@ static const char *const sql[STATEMENTS] = {
     [ADD_EVENT] =
         "INSERT INTO event (job, kind, system, sequence, time_us, uid, cause, text, role, credential,"
         " attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
-    [ADD_SPEC] = "INSERT INTO spec (body) VALUES (?1)",
+    [ADD_SPEC] = "INSERT INTO spec VALUES (NULL, ?1, spec_given_name(?1), spec_name(?1))",
     [ADD_SUBMISSION] = "INSERT INTO submission VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)",
     [PUT_UPDATED] = "INSERT OR REPLACE INTO updated VALUES (?1, ?2)",
     [CHANGE_JOB] = "UPDATE job SET view = ?4, state = ?5 WHERE id = ?1",

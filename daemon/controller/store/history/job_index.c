@@ -6,10 +6,12 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "batch/batch_script.h"
 #include "model/job/list_filter.h"
 #include "store/files/database.h"
 #include "store/inside.h"
 
+enum { FEW_MATCHES = 2000 };
 enum statement { FIND_BUCKET, ADD_BUCKET, COUNT, ADD_JOB, ADD_LABELS, STATEMENTS };
 
 static const char *const sql[STATEMENTS] = {
@@ -209,8 +211,35 @@ static void name_matches(sqlite3_context *context, int count, sqlite3_value **va
                                                   (const char *)sqlite3_value_text(values[1])));
 }
 
+static void result_name(sqlite3_context *context, sqlite3_value *body, bool wants_given)
+{
+    static const char variable[] = "SLURM_JOB_NAME";
+    const void *bytes = sqlite3_value_blob(body);
+    size_t length = (size_t)sqlite3_value_bytes(body);
+    bool may_differ = bytes && memmem(bytes, length, variable, strlen(variable));
+    Wafer__JobSpec *spec = may_differ ? wafer__job_spec__unpack(NULL, length, bytes) : NULL;
+    const char *given = spec ? batch_differing_name(spec) : NULL;
+
+    if (given)
+        sqlite3_result_text(context, wants_given ? given : spec->name, -1, SQLITE_TRANSIENT);
+    wafer__job_spec__free_unpacked(spec, NULL);
+}
+
+static void spec_given_name(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    result_name(context, values[0], true);
+}
+
+static void spec_name(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    result_name(context, values[0], false);
+}
+
 void job_index_add_functions(sqlite3 *database)
 {
+    sqlite3_create_function(database, "spec_given_name", 1, SQLITE_UTF8, NULL, spec_given_name,
+                            NULL, NULL);
+    sqlite3_create_function(database, "spec_name", 1, SQLITE_UTF8, NULL, spec_name, NULL, NULL);
     sqlite3_create_function(database, "name_matches", 2, SQLITE_UTF8, NULL, name_matches, NULL,
                             NULL);
 }
@@ -231,22 +260,54 @@ static char *name_condition(const char *pattern)
                        prefix, prefix, all);
 }
 
+/* Whether `matches` has at most FEW_MATCHES rows. */
+static int has_few(sqlite3 *database, const char *matches, bool *ret, struct diag *diag)
+{
+    owned(free) char *probe =
+        text_format("SELECT count(*) FROM (%s LIMIT %d)", matches, FEW_MATCHES + 1);
+    int64_t count = 0;
+    int r = database_integer(database, probe, &count, diag);
+
+    *ret = count <= FEW_MATCHES;
+    return r;
+}
+
+int job_index_select_given(sqlite3 *database, char *const *names, size_t count, char **ret,
+                           struct diag *diag)
+{
+    owned(buffer_done) struct buffer values = BUFFER_EMPTY;
+    bool is_few = false;
+
+    for (size_t i = 0; i < count; i++) {
+        buffer_append_text(&values, i ? ", (CAST(" : "(CAST(");
+        append_blob(&values, names[i], strlen(names[i]));
+        buffer_append_text(&values, " AS TEXT))");
+    }
+    owned(free) char *list = buffer_text(&values);
+    owned(free) char *matches = text_format(
+        "WITH given (text) AS (VALUES %s) SELECT id AS named FROM job INDEXED BY job_by_name"
+        " WHERE uid IN (SELECT uid FROM job_bucket) AND name IN (SELECT text FROM given"
+        " UNION SELECT spec.name FROM given CROSS JOIN spec ON given_name = text)",
+        list);
+    int r = count ? has_few(database, matches, &is_few, diag) : 0;
+    *ret = is_few ? TAKE(matches) : NULL;
+    return r;
+}
+
 /* A few matches are looked up by their IDs. With many, each page would list them all, so the search
  * tests the name of each job instead, and soon has a page. */
 static int append_named_jobs(sqlite3 *database, const char *buckets, const char *pattern,
                              struct buffer *from, struct diag *diag)
 {
-    enum { FEW = 2000 };
     owned(free) char *condition = name_condition(pattern);
     owned(free) char *matches =
         text_format("SELECT id AS named FROM job INDEXED BY job_by_name"
                     " WHERE uid IN (SELECT uid FROM job_bucket WHERE number IN (%s)) AND %s",
                     buckets, condition);
-    owned(free) char *probe = text_format("SELECT count(*) FROM (%s LIMIT %d)", matches, FEW + 1);
-    int64_t count = 0;
-    int r = database_integer(database, probe, &count, diag);
+    bool is_few;
+    int r = has_few(database, matches, &is_few, diag);
 
-    if (count <= FEW)
+    if (is_few)
         buffer_format(from, "FROM (%s) CROSS JOIN job_index WHERE id = named AND", matches);
     else
         buffer_format(from,

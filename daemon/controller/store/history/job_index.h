@@ -30,7 +30,14 @@ void job_index_forget(struct job_index *index);
 
 /* Add every ended job to an empty index. */
 int job_index_build(sqlite3 *database, struct diag *diag);
-/* For the connection of store_history_jobs(). */
+/* Define the SQL functions name_matches(pattern, name), spec_given_name(JobSpec) and
+ * spec_name(JobSpec). The last two are NULL unless a batch job's two names differ. */
 void job_index_add_functions(sqlite3 *database);
+
+/* A query for the column `named`, with the ID of each ended job that has one of these names or
+ * given names, and perhaps of others. NULL if there is no name, or if the jobs are too many for a
+ * lookup by ID to be faster than a scan. The caller frees it. */
+int job_index_select_given(sqlite3 *database, char *const *names, size_t count, char **ret,
+                           struct diag *diag);
 
 #endif

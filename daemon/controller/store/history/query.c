@@ -8,6 +8,7 @@
 #include "model/given_up.h"
 #include "model/view.h"
 #include "store/files/database.h"
+#include "store/history/job_index.h"
 #include "store/inside.h"
 
 static int prepare(struct store *store, const char *sql, sqlite3_stmt **ret, struct diag *diag)
@@ -226,13 +227,22 @@ static int search_ended(struct store *store, const char *sql, const uint64_t par
 }
 
 int store_history_ended_since(struct store *store, int64_t recorded_us, uint64_t job,
-                              store_ended_fn *each, void *userdata, struct diag *diag)
+                              char *const *names, size_t name_count, store_ended_fn *each,
+                              void *userdata, struct diag *diag)
 {
-    return search_ended(store,
-                        "SELECT time_us, id, state, view FROM event INDEXED BY event_by_end"
-                        " CROSS JOIN job ON id = event.job WHERE kind = 'JOB_ENDED'"
-                        " AND (time_us, event.job) > (?1, ?2) ORDER BY time_us, event.job",
-                        (uint64_t[]){ (uint64_t)recorded_us, job }, each, userdata, diag);
+    owned(free) char *named = NULL;
+    int r = job_index_select_given(store->reader, names, name_count, &named, diag);
+
+    if (r < 0)
+        return r;
+    owned(free) char *events = named ? text_format("(%s) CROSS JOIN event NOT INDEXED ON event.job = named", named)
+                                     : text_copy("event INDEXED BY event_by_end");
+    owned(free) char *sql =
+        text_format("SELECT time_us, id, state, view FROM %s"
+                    " CROSS JOIN job ON id = event.job WHERE kind = 'JOB_ENDED'"
+                    " AND (time_us, event.job) > (?1, ?2) ORDER BY time_us, event.job",
+                    events);
+    return search_ended(store, sql, (uint64_t[]){ (uint64_t)recorded_us, job }, each, userdata, diag);
 }
 
 int store_history_of_submission(struct store *store, uint64_t id, uint64_t after,
