@@ -53,13 +53,13 @@ static inline void on_closed(struct link *link, void *userdata, int error, const
 {
     controller.link = link_free(controller.link);
     controller.closed = true;
-    listener_gone(controller.listener, getuid());
+    listener_gone(controller.listener, getuid(), false);
 }
 
 static inline void controller_hang_up(void)
 {
     if (controller.link)
-        listener_gone(controller.listener, getuid());
+        listener_gone(controller.listener, getuid(), false);
     controller.link = link_free(controller.link);
 }
 

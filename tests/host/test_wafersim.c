@@ -375,7 +375,7 @@ START_TEST(it_ends_by_itself_when_the_controller_is_gone_for_good)
     wafersim_up(linger, SPEED, LEASE_US);
     send_start(JOB, 1, ENDLESS_STEPS, NULL);
     AWAIT(Wafer__Started, started, it->job == JOB);
-    listener_gone(controller.listener, getuid());
+    listener_gone(controller.listener, getuid(), false);
     controller.listener = listener_free(controller.listener);
     controller.link = link_free(controller.link);
     ck_assert_int_eq(wafersim_wait(controller.pid), 0);
