@@ -236,8 +236,8 @@ run elements wait 10
 exits 1 && err_has "array 10 a: 1 failed (10_1)" && printf 'job 10_0: SUCCEEDED\njob 10_1: FAILED\njob 10_2: SUCCEEDED\n' | out_is
 ok "wait for an array waits for all of it"
 
-# A name is first looked up among the active jobs, for a warning.
-printf -- '--- list\njobs: {schema: x}\n--- close\n' >"$folder/namesakes"
+# A name is first looked up for a warning.
+printf -- '--- show\nshow: {job: {id: 7, name: gpt}}\n--- close\n' >"$folder/namesakes"
 cat "$folder/namesakes" - >"$folder/named" <<'END'
 --- watch
 more: true
@@ -247,7 +247,7 @@ job: {id: 7, name: gpt, state: RUNNING}
 job: {id: 7, name: gpt, state: SUCCEEDED}
 END
 run named wait gpt
-exits 0 && asked "job: 7" && [ "$(grep -c 'name: gpt' "$FAKE_REQUESTS")" -eq 1 ]
+exits 0 && asked "job: 7" && [ "$(grep -c 'name: gpt' "$FAKE_REQUESTS")" -eq 2 ]
 ok "wait for a name waits for one job, also when the controller comes back"
 
 cat >"$folder/any" <<'END'
@@ -447,7 +447,7 @@ ok "logs prints the bytes, and tells what was missed on stderr"
 cat "$folder/namesakes" "$folder/settle" "$folder/logs" >"$folder/logs-f"
 printf -- '--- watch\njob: {id: 7, state: TIMEOUT}\n' >>"$folder/logs-f"
 run logs-f logs -f gpt
-exits 4 && printf 'step 1\nstep 2\n' | out_is && asked "follow: true" && [ "$(grep -c 'name: gpt' "$FAKE_REQUESTS")" -eq 1 ] &&
+exits 4 && printf 'step 1\nstep 2\n' | out_is && asked "follow: true" && [ "$(grep -c 'name: gpt' "$FAKE_REQUESTS")" -eq 2 ] &&
     [ "$(grep -c 'job: 7' "$FAKE_REQUESTS")" -eq 2 ]
 ok "logs -f ends with the job and exits with its outcome, whatever has its name by then"
 

@@ -577,8 +577,7 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     }
     describe_ended(daemon, effect->client, &job, &show);
     add_warnings(daemon, effect->client, job.view);
-    SET(&show, namesakes,
-        core_namesakes(daemon->core, effect->message->show->target, effect->uid, job.view));
+    core_add_namesakes(daemon->core, effect->message->show->target, effect->uid, &show);
     show.n_events = events.count;
     show.events = events.items;
     response.id = effect->request;

@@ -677,9 +677,9 @@ int core_load_end(struct core *core, struct diag *diag);
 bool core_knows(const struct core *core, const Wafer__Target *target, uid_t uid);
 /* The ID of that job, or 0. */
 uint64_t core_named_job(const struct core *core, const Wafer__Target *target, uid_t uid);
-/* ShowResponse.namesakes, for a target that means the job `meant`. */
-uint32_t core_namesakes(const struct core *core, const Wafer__Target *target, uid_t uid,
-                        const Wafer__Job *meant);
+/* Set ShowResponse.namesakes, if `target` is a name that has some. */
+void core_add_namesakes(const struct core *core, const Wafer__Target *target, uid_t uid,
+                        Wafer__ShowResponse *show);
 
 /* True while an element of the array is in memory; others of it may have left. */
 bool core_knows_array(const struct core *core, uint64_t array);

@@ -47,12 +47,13 @@ Wafer__ShowResponse *show_new(struct request *request, Wafer__Job *view, const s
     return show;
 }
 
-uint32_t core_namesakes(const struct core *core, const Wafer__Target *target, uid_t uid,
-                        const Wafer__Job *meant)
+void core_add_namesakes(const struct core *core, const Wafer__Target *target, uid_t uid,
+                        Wafer__ShowResponse *show)
 {
-    return target->name ? job_names_count(core, uid, target->name,
-                                          meant->has_array_id ? meant->array_id : meant->id)
-                        : 0;
+    uint64_t meant = show->job->has_array_id ? show->job->array_id : show->job->id;
+
+    show->namesakes = target->name ? job_names_count(core, uid, target->name, meant) : 0;
+    show->has_namesakes = show->namesakes > 0;
 }
 
 void on_show(struct request *request)
@@ -65,8 +66,8 @@ void on_show(struct request *request)
         view_add_start(request->core, job, view);
         Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_SHOW);
         response->show = show_new(request, view, job);
-        SET(response->show, namesakes,
-            core_namesakes(request->core, request->message->show->target, request->uid, view));
+        core_add_namesakes(request->core, request->message->show->target, request->uid,
+                           response->show);
         effect_reply(request->core, request->input, response);
     } else if (facts) {
         hand_on(request, EFFECT_HISTORY, facts->state->id);
