@@ -32,6 +32,22 @@ ok 'show uses the printed names'
 run 64 ls --all --name printed --sort val_f1 && err_has 'of these jobs: train_loss, val_loss, val_acc, loss, eval_loss, best_val_acc' && ! err_has bmi
 ok 'an unknown key gets the names of the metrics, and other numbers of the log are none'
 
+program task <<'END'
+echo "iter 10: train loss $(($1 % 3)).50000"
+[ "$2" != val ] || echo "val loss 0.$((4 - $1))"
+END
+unread() { array=$(start --name "$1" --set checkpoint.format=hf --array 1-3 ./task '${WAFER_ARRAY_INDEX}' "$1") && ends 0 "$1"; }
+order() { wafer ls --all --name "$1" --sort "$2" -o json | jq -c '[.items[].array_index]'; }
+unread mg && is "$array" '.metrics | keys | join(" ")' train_loss && same "$(order mg loss) $(order mg -loss)" '[3,1,2] [2,1,3]' &&
+    run 0 show mg && out_has "${array}_3, with loss 0.5" && out_has LOSS && ! out_has train_loss &&
+    unread val && same "$(order val -eval_loss)" '[1,2,3]' && run 0 show val && out_has "${array}_3, with val_loss 0.1"
+ok 'loss and eval_loss mean the printed losses, also if no pattern of the format reads them'
+run 0 run --name scored echo 'val_acc: 0.5' && run 64 ls --all --name scored --sort loss && err_has "no job has a value for 'loss'" &&
+    err_has 'of these jobs: val_acc' && run 64 ls --all --name scored --sort metrics.f1 &&
+    run 0 ls --all --name scored --sort array_index && err_has 'not sorted' && run 0 ls --all --name scored --sort id && ! err_has sorted &&
+    (export WAFER_SORT=loss && run 0 ls --all --name scored) && err_has 'not sorted' && run 0 ls --name scored --sort loss
+ok 'a key without a value is reported'
+
 program train <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] && first=10 || first=$1
 seq -f 'iter %g: loss 3.5' "$first" 10 250

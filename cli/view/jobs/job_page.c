@@ -200,7 +200,7 @@ static void print_progress(const struct command *command, const Wafer__Job *job)
         add_part(&value, "guessed from the output");
     print_parts(command, "progress", &value);
 
-    if (has_diverged(job))
+    if (has_diverged(job) || (!progress->loss && *job_metric_text(job, "loss").text))
         add_part(&value, "loss %s", job_metric_text(job, "loss").text);
     else if (progress->loss)
         add_part(&value, "loss %s",

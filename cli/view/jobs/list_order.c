@@ -51,19 +51,47 @@ static char *metric_names(const Wafer__JobList *jobs)
     return buffer_text(&text);
 }
 
+static bool has_value(const struct list_order *order, const Wafer__Job *job)
+{
+    double value;
+    int unset;
+
+    if (order->metric)
+        return job_metric(job, order->metric, &value) || strcmp(order->metric, "size") == 0;
+    item_key_compare(&order->key, &job->base, &job->base, &unset);
+    return !unset;
+}
+
+/* The key is valid. A default order, or a key such as ended_at, must not keep jobs from a list. */
+static int report_unsorted(const struct command *command, const struct list_order *order,
+                           const char *names)
+{
+    const struct setting *sort = command_setting(command, SETTING_SORT);
+    const char *key = sort->value + order->descends;
+
+    if (order->metric && command_has(command, FLAG_SORT))
+        return message_fail(command, setting_exit(sort),
+                            "%s: no job has a value for '%s'" HINT "use a metric of these jobs: %s",
+                            sort->origin, key, names);
+    message_note(command, "warning: %s: no job has a value for '%s', so the list is not sorted",
+                 sort->origin, key);
+    return 0;
+}
+
 int list_order_check(const struct command *command, const struct list_order *order,
                      const Wafer__JobList *jobs)
 {
     const struct setting *sort = command_setting(command, SETTING_SORT);
-    double value;
 
-    if (!order->metric || order->metric != sort->value + order->descends ||
-        strcmp(order->metric, "loss") == 0 || strcmp(order->metric, "size") == 0)
+    if (!order->is_given)
         return 0;
     for (size_t i = 0; i < jobs->n_items; i++)
-        if (job_metric(jobs->items[i], order->metric, &value))
+        if (has_value(order, jobs->items[i]))
             return 0;
     owned(free) char *names = metric_names(jobs);
+    if (order->metric != sort->value + order->descends || strcmp(order->metric, "loss") == 0 ||
+        strcmp(order->metric, "size") == 0)
+        return *names ? report_unsorted(command, order, names) : 0;
     owned(free) char *guess = order->nearest ? text_format("did you mean %s? Otherwise ", order->nearest) : text_copy("");
     return message_fail(command, setting_exit(sort),
                         "%s: unknown key '%s'" HINT "%suse a key from -o json%s%s", sort->origin,

@@ -18,7 +18,8 @@ int list_order_read(const struct command *command, const ProtobufCMessageDescrip
                     struct list_order *ret);
 /* The metric that a value of --sort would name. */
 const char *list_order_metric(const char *sort);
-/* Fail if the order is by a metric that none of the jobs has: it may be a mistyped key. */
+/* Fail if the order is by a metric that none of the jobs has: it may be a mistyped key. A known
+ * key without a value is reported only if the jobs have metrics. */
 int list_order_check(const struct command *command, const struct list_order *order,
                      const Wafer__JobList *jobs);
 void list_order_done(struct list_order *order);

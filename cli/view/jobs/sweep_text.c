@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/memory.h"
+#include "model/loss_names.h"
 
 struct command_row {
     uint64_t name_hash;
@@ -37,10 +38,26 @@ static const Wafer__KeyValue *find_metric(const Wafer__Job *job, const char *nam
     return similar;
 }
 
+/* The metric that stands for a `loss` or `eval_loss` which no progress pattern has read, or NULL.
+ */
+static const Wafer__KeyValue *find_synonym(const Wafer__Job *job, const char *name)
+{
+    bool is_training = is_same_spelling(name, "loss");
+    bool is_read = find_metric(job, name) || (is_training && job->progress && job->progress->loss);
+
+    if (is_read || !(is_training || is_same_spelling(name, "eval_loss")))
+        return NULL;
+    for (size_t i = 0; i < job->n_metrics; i++)
+        if (fnmatch(is_training ? LOSS_NAMES : EVAL_LOSS_NAMES, job->metrics[i]->key,
+                    FNM_EXTMATCH | FNM_CASEFOLD) == 0)
+            return job->metrics[i];
+    return NULL;
+}
+
 bool job_metric(const Wafer__Job *job, const char *name, double *ret)
 {
     const Wafer__Decimal *loss = job->progress ? job->progress->loss : NULL;
-    const Wafer__KeyValue *metric = find_metric(job, name);
+    const Wafer__KeyValue *metric = find_metric(job, name) ?: find_synonym(job, name);
 
     if (metric) {
         *ret = strtod(metric->value, NULL);
@@ -83,28 +100,33 @@ static const Wafer__KeyValue *find_original(const Wafer__Job *job, const Wafer__
     return NULL;
 }
 
+static const Wafer__KeyValue *find_printed(const Wafer__Job *job, const char *name)
+{
+    const Wafer__KeyValue *alias = find_metric(job, name);
+
+    return alias ? find_original(job, alias) : find_synonym(job, name);
+}
+
 bool job_metric_is_repeated(const Wafer__Job *job, const char *name, const char *preferred)
 {
     static const char *const aliases[] = { "loss", "eval_loss" };
-    const Wafer__KeyValue *metric = strcasestr(name, "loss") ? find_metric(job, name) : NULL;
 
-    for (size_t i = 0; metric && i < ELEMENTS(aliases); i++) {
-        const Wafer__KeyValue *alias = find_metric(job, aliases[i]);
-        const Wafer__KeyValue *original = alias ? find_original(job, alias) : NULL;
-        if (!original || (metric != alias && metric != original))
+    for (size_t i = 0; strcasestr(name, "loss") && i < ELEMENTS(aliases); i++) {
+        const Wafer__KeyValue *original = find_printed(job, aliases[i]);
+        bool is_alias = is_same_spelling(name, aliases[i]);
+        if (!original || (!is_alias && find_metric(job, name) != original))
             continue;
-        const Wafer__KeyValue *shown = preferred ? find_metric(job, preferred) : NULL;
-        if (shown != alias && shown != original)
-            shown = i == 0 ? alias : original;
-        return metric != shown;
+        bool shows_alias = i == 0 ? !preferred || find_metric(job, preferred) != original
+                                  : preferred && is_same_spelling(preferred, aliases[i]);
+        return is_alias != shows_alias;
     }
     return false;
 }
 
 const char *job_metric_printed_name(const Wafer__Job *job, const char *name)
 {
-    const Wafer__KeyValue *alias = strcmp(name, "eval_loss") == 0 ? find_metric(job, name) : NULL;
-    const Wafer__KeyValue *original = alias ? find_original(job, alias) : NULL;
+    const Wafer__KeyValue *original =
+        strcmp(name, "eval_loss") == 0 ? find_printed(job, name) : NULL;
 
     return original ? original->key : name;
 }

@@ -8,7 +8,8 @@
 #include "view.pb-c.h"
 
 /* False if the job has not reported that metric. The value may be NaN. Unless the job has the exact
- * name, the case does not matter, and a space stands for an underscore. */
+ * name, the case does not matter, and a space stands for an underscore. A job without `loss` or
+ * `eval_loss` has the value of their synonym, such as train_loss or val_loss. */
 bool job_metric(const Wafer__Job *job, const char *name, double *ret);
 struct unit_text job_metric_text(const Wafer__Job *job, const char *name); /* "" without one */
 /* Whether a table omits this metric, because the job has it under two names. Shown is `preferred`,

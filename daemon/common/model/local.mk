@@ -11,6 +11,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/known_key.h \
   daemon/common/model/log_notes.h \
   daemon/common/model/limits.h \
+  daemon/common/model/loss_names.h \
   daemon/common/model/message.c daemon/common/model/message.h \
   daemon/common/model/message_pack.c \
   daemon/common/model/percentiles.h \

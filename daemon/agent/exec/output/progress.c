@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "model/loss_names.h"
 
 #define VALUE(name)    WAFER__PROGRESS_PATTERN__VALUE__##name
 #define VALUES         (VALUE(earlier_steps) + 1)
@@ -109,8 +110,8 @@ static void read_status(const char *words, struct reading *reading)
     static const char *const keys[] = {
         [VALUE(step)] = "step",
         [VALUE(total)] = "total",
-        [VALUE(loss)] = "?(train?(ing)[_/])loss",
-        [VALUE(eval_loss)] = "@(eval|val|valid|validation)[_/]loss",
+        [VALUE(loss)] = LOSS_NAMES,
+        [VALUE(eval_loss)] = EVAL_LOSS_NAMES,
     };
     bool has_main_name[ELEMENTS(keys)] = { false }; /* loss and eval_loss win over their synonyms */
 
