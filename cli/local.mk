@@ -52,6 +52,7 @@ libcli_a_SOURCES = \
   cli/cmd/jobs/diff.c \
   cli/cmd/jobs/changed_lines.c cli/cmd/jobs/changed_lines.h \
   cli/cmd/jobs/code_diff.c cli/cmd/jobs/code_diff.h \
+  cli/cmd/jobs/env_diff.c cli/cmd/jobs/env_diff.h \
   cli/cmd/jobs/edited_code.c cli/cmd/jobs/edited_code.h \
   cli/cmd/jobs/events.c \
   cli/cmd/jobs/exec.c \
@@ -173,6 +174,7 @@ libcli_a_SOURCES = \
   cli/spec/model_files.c cli/spec/model_files.h \
   cli/spec/own_container.c cli/spec/own_container.h \
   cli/spec/preflight.c cli/spec/preflight.h \
+  cli/spec/secret_mask.c cli/spec/secret_mask.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
   cli/spec/program_spec.c cli/spec/program_spec.h \

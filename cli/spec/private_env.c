@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "batch/sent_variables.h"
 #include "cli/options/message.h"
 #include "cli/spec/dotenv_files.h"
 #include "cli/spec/private_env_cleanup.h"
@@ -291,6 +292,12 @@ static bool is_from_login(const char *name)
     return private_env_matches(name, patterns, ELEMENTS(patterns)) || !env_name_is_valid(name);
 }
 
+/* Either rule alone would also pass over a setting: COLOR_JITTER, or CONDA_DEFAULT_ENV. */
+bool private_env_describes_login(const char *name, const char *value)
+{
+    return is_from_login(name) && variable_fate(name, value) == VARIABLE_LOCAL;
+}
+
 /* The names in `entries` that the job file does not set, or NULL. */
 static char *unrecorded_names(const struct buffer *entries, const Wafer__Program *program,
                               size_t most_bytes)
@@ -470,8 +477,7 @@ int private_env_store_exports(const struct command *command, const char *directo
     return store_variables(command, directory, &entries, &named, program);
 }
 
-/* The private file with the job's variables, or NULL. */
-static const char *stored_path(const Wafer__Program *program)
+const char *private_env_stored_path(const Wafer__Program *program)
 {
     return program->env_file ?: program_variable(program, ENVIRONMENT_FILE_VARIABLE);
 }
@@ -481,8 +487,9 @@ bool private_env_read_stored(const Wafer__Program *program, struct stored_variab
     owned(buffer_done) struct buffer file = BUFFER_EMPTY;
     struct strings *part = &ret->shell;
 
-    if (!stored_path(program) ||
-        files_read_path(AT_FDCWD, stored_path(program), PROGRAM_ENV_FILE_BYTES, &file) < 0)
+    if (!private_env_stored_path(program) ||
+        files_read_path(AT_FDCWD, private_env_stored_path(program), PROGRAM_ENV_FILE_BYTES, &file) <
+            0)
         return false;
     size_t length = file.length;
     owned(free) char *entries = buffer_text(&file);
@@ -526,7 +533,7 @@ int private_env_add_dotenv(const struct command *command, const char *directory,
         return message_fail(command, EXIT_NO_INPUT,
                             "cannot read the job's stored environment %s" HINT
                             "add --export ALL to use that of this shell",
-                            stored_path(program));
+                            private_env_stored_path(program));
     add_unless_replaced(&entries, &stored.shell, dotenv);
     add_unless_replaced(&named, &stored.named, dotenv);
     private_env_forget(program);
@@ -582,7 +589,7 @@ char *private_env_of_key(const struct command *command, const Wafer__Program *pr
 
 int private_env_restore(const struct command *command, const Wafer__Program *program)
 {
-    const char *path = stored_path(program);
+    const char *path = private_env_stored_path(program);
     owned(buffer_done) struct buffer entries = BUFFER_EMPTY;
 
     if (command->ssh_host || !path || !private_env_is_deleted(command, path))

@@ -32,6 +32,8 @@ struct stored_variables {
     struct strings named; /* from --dotenv, or from the list of --export */
 };
 
+/* The private file with the job's variables, or NULL. */
+const char *private_env_stored_path(const Wafer__Program *program);
 /* False if the program has no file of variables, or the caller cannot read it. */
 bool private_env_read_stored(const Wafer__Program *program, struct stored_variables *ret);
 void stored_variables_done(struct stored_variables *variables);
@@ -58,6 +60,8 @@ int private_env_restore(const struct command *command, const Wafer__Program *pro
 
 /* Whether a variable's name matches one of the shell patterns, which start with * or a literal. */
 bool private_env_matches(const char *name, const char *const *patterns, size_t count);
+/* Whether a variable only describes the login, such as TERM or SSH_TTY. */
+bool private_env_describes_login(const char *name, const char *value);
 /* The names of the caller's variables that the job file lacks, or NULL. The caller frees it. */
 char *private_env_unrecorded(const struct command *command, const Wafer__Program *program);
 

@@ -8,7 +8,7 @@ dist_check_SCRIPTS += tests/cli/test_usage.sh tests/cli/test_screens.sh tests/cl
 EXTRA_DIST += tests/cli/lib.sh tests/cli/validate.py
 
 tests_cli_tests = tests/cli/test_log_lines tests/cli/test_text tests/cli/test_units tests/cli/test_progress
-tests_cli_tests += tests/cli/test_sync_choice tests/cli/test_runs
+tests_cli_tests += tests/cli/test_sync_choice tests/cli/test_runs tests/cli/test_secret_mask
 check_PROGRAMS += $(tests_cli_tests)
 TESTS += $(tests_cli_tests)
 
@@ -21,6 +21,8 @@ tests_cli_test_units_LDADD = libcli.a $(BASE_LIBS) $(CHECK_LIBS)
 tests_cli_test_sync_choice_LDADD = libcli.a $(BASE_LIBS) $(CHECK_LIBS)
 
 tests_cli_test_runs_LDADD = libcli.a $(MODEL_LIBS) $(CHECK_LIBS)
+
+tests_cli_test_secret_mask_LDADD = $(CLI_LIBS) $(CHECK_LIBS)
 
 tests_cli_test_progress_LDADD = $(CLI_LIBS) $(CHECK_LIBS)
 dist_check_SCRIPTS += tests/cli/test_sync_remote.sh

@@ -383,5 +383,15 @@ copies "uid: 0" "$far\"" && exits 2 && grep -q '^code  not compared: job 7 has n
 ok "a job of an older release does not count as equal"
 copies "uid: 4242, code_copies: \"far:$folder/.code/0000000000000002\"" "$far\"" && exits 2 && grep -q 'only the owner of job 7' "$folder/out"
 ok "diff does not follow the path of another user's job"
+exported() { # by the owner with this ID
+    for id in 7 8; do
+        printf 'LR=%s\0' "$id" >"$folder/$id.env"
+        echo "--- show
+show: {job: {id: $id, uid: $1, state: HELD}, spec: {apiVersion: wafer/v1, kind: Job, name: x, program: {command: [x], env_file: $folder/$id.env}}}"
+    done >"$folder/exported"
+    run exported diff --only env 7 8
+}
+exported "$(id -u)" && exits 1 && out_has env.LR && exported 4242 && exits 1 && ! out_has env.LR && err_has 'job 7 cannot be read'
+ok "diff reads only the variables of the caller's jobs"
 
 documents_match

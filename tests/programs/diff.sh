@@ -70,6 +70,56 @@ ran 0 --snapshot ./train.sh && copied=$id && shows "$good" "$id" 32 64 && out_ha
     out_has 'snapshot/secrets.sh  changed' && ! grep -q token "$folder/out"
 ok 'a snapshot is compared with watched files, and with another snapshot'
 
+# ---- variables and secrets ----
+
+hides() { ! grep SEKRET "$folder/out" "$folder/err"; }
+hidden_everywhere() { for format in json plain wide; do run 1 -o "$format" diff --all "$@" && hides || return; done; }
+keyed() { printf 'max_tokens: %s\nwandb_api_key: SEKRET%s\nssh_key: |\n  SEKRET\n  SEKRET\n  SEKRET%s\ntokenizer: gpt2\n' "$1" "$1" "$1" >keys.yaml &&
+    printf '#!/bin/sh\nexport SEED=%s HF_TOKEN=SEKRET%s\ncat keys.yaml\n' "$1" "$1" >job.sh && id=$(submit job.sh) && ends 0 "$id"; }
+keyed 1 && first=$id && keyed 2 && run 1 diff --only code "$first" "$id" && out_has '    +export SEED=2 HF_TOKEN=****masked****' &&
+    same "$(sed -n '/^code.keys/,$s/^    //p' "$folder/out")" '@@ -1,3 +1,3 @@
+-max_tokens: 1
+-wandb_api_key: ****masked****
++max_tokens: 2
++wandb_api_key: ****masked****
+ ssh_key: ****masked****
+@@ -5,3 +5,3 @@
+   ****masked****
+-  ****masked****
++  ****masked****
+ tokenizer: gpt2' && hidden_everywhere "$first" "$id"
+ok 'the secrets in changed lines, their context and a script are masked'
+ran 0 --env A_TOKEN=SEKRET1 true --api-key SEKRET1 --token=SEKRET1 && first=$id && ran 0 --env A_TOKEN=SEKRET2 true --api-key SEKRET2 &&
+    hidden_everywhere "$first" "$id" && out_has 'spec.program.command[2]  ****masked****'
+ok 'so are those of a command and of --env'
+
+printf '#!/bin/sh\ntrue\n' >job.sh
+in_shell() ( # in_shell 'NAME=VALUE...' COMMAND...
+    # shellcheck disable=SC2086,SC2163 # a list of assignments
+    export $1 && shift && "$@"
+)
+differing() { run 1 -o json diff --only env "$first" "$id" && same "$(jq -r '.items[] | "\(.path) \(.a) \(.b)"' "$folder/out")" "$1"; }
+for how in 'submit job.sh' 'start true'; do
+    # shellcheck disable=SC2086 # a command
+    first=$(in_shell 'LR=1 COLOR_JITTER=1 DB_PASS=SEKRET1 SSH_TTY=1 SAME=SEKRET' $how) && id=$(in_shell 'LR=2 DB_PASS=SEKRET2 SSH_TTY=2 SAME=SEKRET' $how) &&
+        differing 'env.COLOR_JITTER 1 null
+env.DB_PASS ****masked**** ****masked****
+env.LR 1 2' && hidden_everywhere "$first" "$id" && ! out_has .submitted
+    ok "the variables of the shell are compared: $how"
+done
+first=$(in_shell SSH_TTY=1 submit job.sh) && id=$(in_shell SSH_TTY=2 submit job.sh) && run 0 diff --only env "$first" "$id" && err_has 'not counted: SSH_TTY'
+ok 'those of the login are only named'
+first=$(in_shell LR=1 start true) && id=$(in_shell LR=1 start --env LR=3 true) && differing 'env.LR 1 3' &&
+    id=$(in_shell LR=2 start --env LR=1 true) && run 0 diff --only env "$first" "$id"
+ok 'the value that the job gets counts'
+first=$(in_shell MINE=SEKRET1 start --secret MINE true) && id=$(in_shell MINE=SEKRET2 start --secret MINE true) &&
+    differing 'env.MINE ****masked**** ****masked****'
+ok 'so does that of a secret'
+first=$(in_shell LR=7 submit job.sh) && id=$(in_shell LR=8 submit job.sh) && ends 0 "$id" &&
+    rm "$(wafer -o json show --spec "$id" | grep -o '/[^"]*\.env')" && run 1 diff --only env "$first" "$id" && err_has "job $id cannot be read" &&
+    run 0 diff --only env "$id" "$id"
+ok 'without the stored variables, the environments still differ'
+
 held=$(start --hold ./train.sh) && lacks "$good" "$held" "job $held has not started" && id=$(start --hold ./train.sh) && run 0 diff "$held" "$id"
 ok 'a job that has not started gets one line'
 batch 66 && ran 0 ./train.sh && echo 'batch: 99' >"$(grep -rl 'batch: 66' "$store")" && run 1 diff --only code "$good" "$id" && out_has damaged &&

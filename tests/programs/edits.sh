@@ -9,6 +9,7 @@ git init -q . && git config user.email test@example.org && git config user.name 
 # Each attempt prints its rate, and waits. A crash is the end of its shell.
 write_run() { program run.sh <<END
 rate=$1
+export HF_TOKEN=SEKRET
 [ ! -e local.cfg ] || . ./local.cfg
 echo \$\$ >"pid-\$WAFER_JOB_ID" && echo "attempt \$WAFER_ATTEMPT has rate \$rate" && await "go-\$WAFER_JOB_ID"
 END
@@ -22,7 +23,7 @@ is_edited() { is "$1" .after_crash.edited_code true; }
 
 write_run 1 && git add run.sh && git commit -qm first && begin_job ./run.sh && cp run.sh first && sed -i s/rate=1/rate=2/ run.sh &&
     within 30 is_edited "$id" && logged "$id" 'the code has changed (run.sh), so a restart would be held' &&
-    run 0 explain "$id" && out_has '-rate=1' && out_has '+rate=2'
+    run 0 explain "$id" && out_has '-rate=1' && out_has '+rate=2' && out_has ' export HF_TOKEN=****masked****'
 ok 'the forecast reports an edit while the job runs, and explain shows its lines'
 crash "$id" && is_held "$id" && run 0 explain "$id" && out_has 'changed since the previous attempt (run.sh)' && out_has '+rate=2' &&
     ! logged "$id" 'rate 2'

@@ -1,5 +1,6 @@
 #include "cli/cmd/jobs/changed_lines.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -7,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "cli/spec/secret_mask.h"
 #include "cli/view/output.h"
 #include "io/files.h"
 #include "io/process.h"
@@ -35,6 +37,55 @@ static bool run_diff_on(const struct buffer *a, const struct buffer *b, struct b
     return status >= 0 && WIFEXITED(status) && WEXITSTATUS(status) <= 1;
 }
 
+/* A text is masked as a whole, because a secret may begin above the lines that diff shows. */
+struct masked {
+    char *text;
+    const char *line;
+    size_t number; /* of `line`, from 1 */
+};
+
+static void masked_donep(struct masked *masked)
+{
+    free(masked->text);
+}
+
+static struct masked masked_of(const struct buffer *contents)
+{
+    owned(free) char *text = text_copy_length(
+        contents->length ? (const char *)buffer_data(contents) : "", contents->length);
+    char *masked = secret_mask(text);
+
+    return (struct masked){ masked, masked, 1 };
+}
+
+static void go_to_line(struct masked *masked, size_t number)
+{
+    for (; masked->number < number && *masked->line; masked->number++) {
+        masked->line = strchrnul(masked->line, '\n');
+        masked->line += *masked->line == '\n';
+    }
+}
+
+/* The masked form of the next line of the diff. The caller frees it. */
+static char *mask_line(const char *line, struct masked *a, struct masked *b)
+{
+    if (strncmp(line, "@@ -", strlen("@@ -")) == 0 && strchr(line, '+')) {
+        go_to_line(a, strtoul(strchr(line, '-') + 1, NULL, 10));
+        go_to_line(b, strtoul(strchr(line, '+') + 1, NULL, 10));
+    }
+    if (*line == '@' || *line == '\\')
+        return text_copy(line);
+    /* An edit may have made a line of the context a part of a secret in only one of the texts. */
+    size_t length = strcspn(a->line, "\n");
+    bool is_plain_in_a = length + 1 == strlen(line) && memcmp(a->line, line + 1, length) == 0;
+    bool is_of_b = *line == '+' || (*line == ' ' && is_plain_in_a);
+    const char *text = is_of_b ? b->line : a->line;
+    char *masked = text_format("%.1s%.*s", line, (int)strcspn(text, "\n"), text);
+    go_to_line(a, a->number + (*line != '+'));
+    go_to_line(b, b->number + (*line != '-'));
+    return masked;
+}
+
 const char *changed_lines_find(const struct buffer *a, const struct buffer *b, size_t lines_max,
                                struct strings *ret)
 {
@@ -47,11 +98,14 @@ const char *changed_lines_find(const struct buffer *a, const struct buffer *b, s
         return "the program diff is missing or has failed";
     bool is_cut = output.length >= DIFF_BYTES;
     owned(free) char *text = buffer_text(&output);
+    owned(masked_done) struct masked one = masked_of(a), other = masked_of(b);
     for (char *rest = text, *line; (line = strsep(&rest, "\n")) && rest; count++) {
         if (count == lines_max + HEADER_LINES)
             return "more lines have changed";
-        if (count >= HEADER_LINES)
-            strings_add(ret, utf8_repair(line, strlen(line)));
+        if (count < HEADER_LINES)
+            continue;
+        owned(free) char *masked = mask_line(line, &one, &other);
+        strings_add(ret, utf8_repair(masked, strlen(masked)));
     }
     return is_cut ? "more lines have changed" : NULL;
 }

@@ -6,8 +6,8 @@
 #include "base/strings.h"
 #include "cli/options/command.h"
 
-/* Append a unified diff without its header, as valid UTF-8. Returns NULL, or why lines are missing.
- */
+/* Append a unified diff without its header, as valid UTF-8 and with its secrets masked. Returns
+ * NULL, or why lines are missing. */
 const char *changed_lines_find(const struct buffer *a, const struct buffer *b, size_t lines_max,
                                struct strings *ret);
 void changed_lines_print(const struct command *command, char *const *lines, size_t count);

@@ -6,18 +6,23 @@
 #include "base/cleanup.h"
 #include "base/decimal.h"
 #include "base/hint.h"
+#include "base/login_mask.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/client/jobs/targets.h"
 #include "cli/cmd/jobs/changed_lines.h"
 #include "cli/cmd/jobs/code_diff.h"
+#include "cli/cmd/jobs/env_diff.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/spec/private_env_cleanup.h"
+#include "cli/spec/secret_mask.h"
 #include "cli/text/units.h"
 #include "cli/view/output.h"
 #include "model/bind/bind.h"
 #include "model/files/data_state.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 #include "model/rerun_labels.h"
 
 #define SECTIONS    (WAFER__DIFFERENCE__SECTION__code + 1)
@@ -27,6 +32,7 @@
 struct leaf {
     Wafer__Difference__Section section;
     char *path, *text;
+    bool is_secret;
 };
 
 struct leaves {
@@ -49,7 +55,7 @@ static void add(struct leaves *leaves, Wafer__Difference__Section section, char 
                 const char *text)
 {
     ARRAY_RESERVE(leaves->items, leaves->count, leaves->capacity);
-    leaves->items[leaves->count++] = (struct leaf){ section, path, text_copy(text) };
+    leaves->items[leaves->count++] = (struct leaf){ section, path, text_copy(text), false };
 }
 
 static const char *after(const char *text, const char *prefix)
@@ -59,11 +65,44 @@ static const char *after(const char *text, const char *prefix)
     return strncmp(text, prefix, length) == 0 ? text + length : NULL;
 }
 
+static void add_variable(void *userdata, const char *name, const char *value, bool is_secret)
+{
+    struct leaves *leaves = userdata;
+
+    add(leaves, WAFER__DIFFERENCE__SECTION__env,
+        name ? text_format("env.%s", name) : text_copy("env"), value);
+    leaves->items[leaves->count - 1].is_secret =
+        is_secret || (name && secret_mask_hides(name, strlen(name)));
+}
+
+/* The section env has the variables themselves. */
+static bool refers_to_variables(const char *path, const char *text)
+{
+    return strcmp(path, "program.env." ENVIRONMENT_FILE_VARIABLE) == 0 ||
+           strcmp(path, "program.env." ENVIRONMENT_NAMES_VARIABLE) == 0 ||
+           (strcmp(path, "program.env_file") == 0 && strstr(text, SUBMITTED));
+}
+
+/* Such as the word after --api-key in a command, or fallback.program.env.HF_TOKEN. */
+static bool is_secret_of_spec(const struct leaves *leaves, const char *path, const char *text)
+{
+    const char *before = leaves->count ? leaves->items[leaves->count - 1].text : "";
+    const char *variable = strstr(path, ".env.");
+
+    if (variable)
+        return secret_mask_hides(variable + strlen(".env."), strlen(variable + strlen(".env.")));
+    return strchr(path, '[') && after(before, "--") && !strchr(before, '=') && !after(text, "--") &&
+           secret_mask_hides(before, strlen(before));
+}
+
 static void add_of_spec(void *userdata, const char *path, const char *text)
 {
+    struct leaves *leaves = userdata;
+    bool is_secret = is_secret_of_spec(leaves, path, text);
     const char *rest;
 
-    if ((rest = after(path, "labels.")) && label_is_of_rerun(rest))
+    if (((rest = after(path, "labels.")) && label_is_of_rerun(rest)) ||
+        refers_to_variables(path, text))
         return;
     if (after(path, "data."))
         add(userdata, WAFER__DIFFERENCE__SECTION__data, text_copy(path), text);
@@ -71,6 +110,7 @@ static void add_of_spec(void *userdata, const char *path, const char *text)
         add(userdata, WAFER__DIFFERENCE__SECTION__env, text_format("env.%s", rest), text);
     else
         add(userdata, WAFER__DIFFERENCE__SECTION__spec, text_format("spec.%s", path), text);
+    leaves->items[leaves->count - 1].is_secret = is_secret;
 }
 
 /* Of the job as people see it only what came of it: when it ran and who it is always differ. */
@@ -103,6 +143,13 @@ static int by_path(const void *a, const void *b)
 
 /* ---- the comparison ---- */
 
+static char *shown_text(const struct leaf *leaf)
+{
+    if (!leaf)
+        return NULL;
+    return leaf->is_secret ? text_copy(LOGIN_PLACEHOLDER) : secret_mask(leaf->text);
+}
+
 static void compare(const struct leaf *a, const struct leaf *b, bool all,
                     Wafer__DifferenceList *ret)
 {
@@ -119,8 +166,8 @@ static void compare(const struct leaf *a, const struct leaf *b, bool all,
     MESSAGE_APPEND(ret, items, difference);
     difference->section = either->section;
     difference->path = text_copy(either->path);
-    difference->a = a ? text_copy(a->text) : NULL;
-    difference->b = b ? text_copy(b->text) : NULL;
+    difference->a = shown_text(a);
+    difference->b = shown_text(b);
     difference->equal = equal;
 }
 
@@ -450,6 +497,10 @@ int run_diff(const struct command *command)
         drop_file(&a);
         drop_file(&b);
     }
+    if (!exit && has_file[0] && has_file[1] &&
+        (only < 0 || only == WAFER__DIFFERENCE__SECTION__env))
+        env_diff_collect(command, (const Wafer__ShowResponse *[]){ a.shown->show, b.shown->show },
+                         add_variable, (void *[]){ &a, &b });
     if (!exit && (only < 0 || only == WAFER__DIFFERENCE__SECTION__data))
         collect_data(command, &a, &b);
     if (!exit) {

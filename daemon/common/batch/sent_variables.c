@@ -43,11 +43,16 @@ static bool is_short_word(const char *value)
            matches(value, "@([a-z]|+([0-9])[a-z])*([-a-z0-9_.])");
 }
 
+bool variable_may_be_secret(const char *name)
+{
+    return matches(name, SECRET_NAME);
+}
+
 enum variable_fate variable_fate(const char *name, const char *value)
 {
     if (matches(name, LOCAL_NAME) || devices_describe_host(name))
         return VARIABLE_LOCAL;
-    return (is_number(value) || is_short_word(value)) && !matches(name, SECRET_NAME)
+    return (is_number(value) || is_short_word(value)) && !variable_may_be_secret(name)
                ? VARIABLE_SENT
                : VARIABLE_KEPT;
 }

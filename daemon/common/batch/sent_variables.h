@@ -19,6 +19,8 @@ enum variable_fate {
     VARIABLE_KEPT,  /* it may be a secret or a path, so the user must name it */
     VARIABLE_LOCAL, /* it describes the submitting machine or session, and is not worth a mention */
 };
+/* Wider than env_name_suggests_secret(): also DB_PASS and GITHUB_PAT. */
+bool variable_may_be_secret(const char *name);
 /* For a variable that is not named. */
 enum variable_fate variable_fate(const char *name, const char *value);
 
