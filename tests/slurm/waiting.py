@@ -71,7 +71,7 @@ def main():
         request = field(3, field(5, 10000)) if mode == "unread" else None
         held = [connect(request) for _ in range(count)]
     Path("holding").write_text(f"{len(held)}\n")
-    while not Path("release").exists():
+    while Path("holding").exists() and not Path("release").exists():  # a failed test deletes it
         time.sleep(0.05)
     if mode == "watch":
         print(len(held), sum(hears_end(each) for each in held))
