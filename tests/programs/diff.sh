@@ -70,6 +70,17 @@ ran 0 --snapshot ./train.sh && copied=$id && shows "$good" "$id" 32 64 && out_ha
     out_has 'snapshot/secrets.sh  changed' && ! grep -q token "$folder/out"
 ok 'a snapshot is compared with watched files, and with another snapshot'
 
+program sourcing.sh <<'END'
+set -a && . ./params.env && echo "epoch 1: loss: 0.5 val_acc: 0.$LR"
+END
+echo LR=1 >params.env && ran 0 ./sourcing.sh && one=$id && echo LR=2 >params.env && ran 0 ./sourcing.sh &&
+    run 1 diff --only code "$one" "$id" && out_has 'code/params.env  changed' && has_no_copy LR=2
+ok 'a file of variables that a script reads is compared, but not copied'
+run 1 -o json diff --only metrics --all "$one" "$id" &&
+    same "$(jq -r '.items[] | select(.path == "metrics.val_acc") | .a + " " + .b' "$folder/out")" '0.1 0.2' &&
+    same "$(jq '[.items[].path] | length == (unique | length)' "$folder/out")" true
+ok 'the printed metrics are compared, each once'
+
 # ---- variables and secrets ----
 
 hides() { ! grep SEKRET "$folder/out" "$folder/err"; }

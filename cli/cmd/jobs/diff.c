@@ -113,6 +113,13 @@ static void add_of_spec(void *userdata, const char *path, const char *text)
     leaves->items[leaves->count - 1].is_secret = is_secret;
 }
 
+/* Whether the job's progress or result has a value with this name, as it has `loss`. */
+static bool is_measured(const char *name)
+{
+    return protobuf_c_message_descriptor_get_field_by_name(&wafer__job__progress__descriptor, name) ||
+           protobuf_c_message_descriptor_get_field_by_name(&wafer__job__result__descriptor, name);
+}
+
 /* Of the job as people see it only what came of it: when it ran and who it is always differ. */
 static void add_of_job(void *userdata, const char *path, const char *text)
 {
@@ -122,6 +129,8 @@ static void add_of_job(void *userdata, const char *path, const char *text)
 
     if (!rest)
         rest = after(path, "result.");
+    if (!rest && after(path, "metrics.") && !is_measured(after(path, "metrics.")))
+        rest = after(path, "metrics.");
     if (after(path, "cost."))
         add(userdata, WAFER__DIFFERENCE__SECTION__cost, text_copy(path), text);
     else if (rest)

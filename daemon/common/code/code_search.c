@@ -122,6 +122,13 @@ static bool names_settings(const char *word, const char *previous)
            fnmatch(OUTPUT_WORDS, previous, FNM_EXTMATCH | FNM_CASEFOLD) != 0;
 }
 
+/* As in `set -a; source params.env`. */
+static bool reads_variables(const struct search *search, const char *word, const char *previous)
+{
+    return search->query->finds_variable_files && search->is_shell &&
+           keyword_in(previous, "source .") && fnmatch("?*.env", basename(word), 0) == 0;
+}
+
 /* Whether the word at `offset` follows the shell's > or precedes the mode "w" of open(). */
 static bool is_written(const char *text, size_t offset)
 {
@@ -332,7 +339,9 @@ static void scan(struct search *search, const char *base, const char *previous, 
             if (names_settings(word, previous) && !saves &&
                 !is_written(text, (size_t)(word - copy)))
                 add_path(search, base, word, before, previous, add_settings);
-            if (has_suffix(word, SETTINGS_SUFFIXES " " SOURCE_SUFFIXES))
+            if (reads_variables(search, word, previous))
+                add_path(search, base, word, before, previous, add_file);
+            if (has_suffix(word, SETTINGS_SUFFIXES " env " SOURCE_SUFFIXES))
                 note_output(search, text, (size_t)(word - copy), word, previous);
             note_parts(search, text, (size_t)(word - copy), word, previous, use);
             add_implied(search, base, word);

@@ -37,7 +37,8 @@ struct code_query {
     struct strings known; /* borrowed: files that come first, whether or not they exist */
     const char *place;    /* another directory in which the program may look; or NULL */
     bool skips_comments;
-    size_t entries_max; /* that source_search() reads of a directory */
+    bool finds_variable_files; /* NAME.env that a shell reads, which may hold secrets */
+    size_t entries_max;        /* that source_search() reads of a directory */
     const struct code_search_ops *ops;
     void *userdata;
 };

@@ -407,6 +407,7 @@ void code_watch_begin(struct code_watch *watch, const struct code_project *proje
     note_rewritten_files(&search, project->spec->program);
     code_search(&(struct code_query){ .spec = project->spec,
                                       .skips_comments = true,
+                                      .finds_variable_files = true,
                                       .directory = directory,
                                       .known = project->known,
                                       .entries_max = ENTRIES_MAX,
