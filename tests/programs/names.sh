@@ -83,9 +83,9 @@ lists() { same "$(shift && listed "$@")" "$1"; } # TOTAL_AND_IDS ARGUMENT...
 is_later() { [ "$(now)" != "$1" ]; }
 run 0 cancel "$new" && late=$(start --name wide-d --hold true) &&
     within 10 lists "2 $new $old" --name 'wide-[acd]' --older-than 1s && same "$(listed --name 'wide-[acd]' --older-than 1000d)" 0 &&
-    first=$(start --name turn --hold true) && second=$(start --name turn --hold true) && run 0 cancel "$first" &&
-    within 10 is_later "$(field "$first" .ended_at)" && cut=$(now) && within 10 is_later "$cut" && run 0 cancel "$second" &&
-    same "$(listed --name turn --older-than "$cut" --limit 1)" "1 $first"
+    first=$(start --name turn --hold true) && second=$(start --name turn --array 1-1100 --hold true) && run 0 cancel "$first" &&
+    within 10 is_later "$(now)" && cut=$(now) && within 10 is_later "$cut" && run 0 cancel --yes "$second" &&
+    lists "1 $first" --name turn --older-than "$cut"
 ok 'it selects jobs by their end'
 
 PATH=$(wafer slurm-path):$PATH
