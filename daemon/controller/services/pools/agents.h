@@ -35,8 +35,8 @@ bool agents_send_task(struct agents *agents, uint64_t link, Wafer__TaskMessage *
 size_t agents_registered(const struct agents *agents);
 
 bool agents_is_connected(const struct agents *agents, const char *host);
-/* Whether the host is connected and reports that it has no file of the job. A host that has
- * some is told whether to remove them. */
+/* Whether the host is connected and reports that it has no file of the job. If the host has
+ * files, this call also tells it whether to remove them. */
 bool agents_confirm_removal(const struct agents *agents, const char *host, uint64_t job);
 /* As slurm_pools_remaining_dir(). */
 char *agents_remaining_dir(const struct agents *agents, const char *pool, uint64_t job);
