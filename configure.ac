@@ -1,5 +1,5 @@
 AC_PREREQ([2.71])
-AC_INIT([waferd],[0.13.0],[],[waferd])
+AC_INIT([waferd],[0.14.0],[],[waferd])
 AC_CONFIG_SRCDIR([daemon/common/base/diag.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_HEADERS([config.h])
