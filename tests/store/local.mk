@@ -7,6 +7,7 @@ tests_store_tests = \
   tests/store/test_history \
   tests/store/test_job_index \
   tests/store/test_fault \
+  tests/store/test_fields \
   tests/store/test_backup \
   tests/store/test_crash \
   tests/store/test_version \
@@ -48,6 +49,9 @@ tests_store_test_fault_LDADD = $(TEST_STORE_LIBS)
 tests_store_test_crash_SOURCES = tests/store/test_crash.c $(tests_store_shared) $(tests_store_faults)
 tests_store_test_crash_LDADD = $(TEST_STORE_LIBS)
 
+tests_store_test_fields_SOURCES = tests/store/test_fields.c $(tests_store_shared) $(tests_store_versions)
+tests_store_test_fields_LDADD = $(TEST_STORE_LIBS)
+
 tests_store_test_version_SOURCES = tests/store/test_version.c $(tests_store_shared) $(tests_store_versions)
 tests_store_test_version_LDADD = $(TEST_STORE_LIBS)
 
@@ -64,4 +68,4 @@ EXTRA_DIST += tests/store/v11/state.sql tests/store/v11/snapshot.hex tests/store
 EXTRA_DIST += tests/store/v12/state.sql tests/store/v12/snapshot.hex tests/store/v12/expected.txt
 EXTRA_DIST += tests/store/v13/state.sql tests/store/v13/snapshot.hex tests/store/v13/expected.txt
 EXTRA_DIST += tests/store/v14/state.sql tests/store/v14/snapshot.hex tests/store/v14/expected.txt
-EXTRA_DIST += tests/store/v15/state.sql tests/store/v15/snapshot.hex tests/store/v15/expected.txt
+EXTRA_DIST += tests/store/v15/state.sql tests/store/v15/snapshot.hex tests/store/v15/expected.txt tests/store/v15/fields.txt
