@@ -15,7 +15,14 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "docs/evaluate/performance.md", ROOT / "docs/develop/benchmarks.md"]
 README = ROOT / "README.md"
-HEADLINES = ["training_added_s", "restart_vs_torchrun", "move_vs_rsync"]
+HEADLINES = [
+    "crash_loss_1024x2048",
+    "stop_loss_1024x2048",
+    "pause_share_1024x2048",
+    "training_added_s",
+    "restart_vs_torchrun",
+    "move_vs_rsync",
+]
 ROW = re.compile(r"^\| (.*) \| `(\w+)` \|$", re.MULTILINE)
 BOLD = re.compile(r"\*\*-?[\d.,]+(%| m?s)?\*\*")
 TIME = re.compile(r"(-?[\d.]+)( m?s)\b")

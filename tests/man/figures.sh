@@ -13,7 +13,7 @@ cd "$folder" || exit 99
 update() { python3 tests/bench/page.py "$@" >out 2>&1; }
 
 update --check
-ok 'each figure has one row, and the README quotes the overhead, the restart and the move'
+ok 'each figure has one row, and the README quotes the main results'
 
 cat >bench.json <<'END'
 [{"name": "training_added_s", "value": 5.012, "note": "plain 40.1 s; from -0.52 s to 8.04 s in 7 pairs"},
