@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/attempt/retries.h"
 #include "core/attempt/inputs.h"
 #include "core/attempt/submitted.h"
 #include "core/cluster/cluster_time.h"
@@ -491,6 +492,19 @@ void core_step(struct core *core, const struct input *input, struct records *rec
     step_end(core);
 }
 
+/* Why a restored job must wait for a person, or NULL. */
+static const char *reason_to_hold(bool may_still_run, bool has_lost_saves, bool would_repeat)
+{
+    if (may_still_run)
+        return "the state was restored, and the program may still run without a lease; "
+               "release the job once every host has reconnected or is off";
+    if (has_lost_saves)
+        return "the vault has no checkpoint of this job; if released, it may restart from step 0";
+    return would_repeat ? "the state was restored, and the program may have finished since the "
+                          "backup; it cannot resume, so read its log, and then cancel or release it"
+                        : NULL;
+}
+
 /* Its attempt is not the one that it was: perhaps it ended, perhaps others followed. */
 static void restore_job(struct core *core, uint64_t id, const struct core_restoration *restoration)
 {
@@ -500,6 +514,10 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
     Wafer__CheckpointState **found = restoration->checkpoints(restoration->userdata, id, &count);
     bool may_go_on = checkpoints_restore(core, job, found, count);
     bool may_still_run = job_used(&job->state)->continues || fencing_is_needed(core, job, NULL);
+    uint32_t last = restoration->last_attempt(restoration->userdata, id);
+    bool has_run_since = job_has_systems(job) || last > job->state.attempt;
+    const char *reason = reason_to_hold(may_still_run, !may_go_on,
+                                        has_run_since && !retries_may_repeat(core, job));
 
     for (size_t i = 0; i < count; i++) {
         if (epoch < found[i]->fence->epoch)
@@ -518,10 +536,9 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
     if (!job || job_state_is_terminal(job->state.state))
         return;
     /* What the next attempt writes must not meet what another of its number left behind. */
-    uint32_t last = restoration->last_attempt(restoration->userdata, id);
     if (epoch < last)
         epoch = last; /* an attempt has a grant of its own */
-    bool is_held = (!may_go_on || may_still_run) && job->state.state == WAFER__JOB__STATE__PENDING;
+    bool is_held = reason && job->state.state == WAFER__JOB__STATE__PENDING;
     if (last <= job->state.attempt && epoch <= job->state.epoch && !is_held)
         return;
     Wafer__Record record = WAFER__RECORD__INIT;
@@ -540,12 +557,7 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
         next.state = WAFER__JOB__STATE__HELD;
         SET(&next, hold, WAFER__HOLD__FOR_REPAIR);
         UNSET(&next, cause);
-        next.detail = record.text = (char *)"the vault has no checkpoint of this job; if released, "
-                                            "it may restart from step 0";
-        if (may_still_run)
-            next.detail = record.text =
-                (char *)"the state was restored, and the program may still run without a lease; "
-                        "release the job once every host has reconnected or is off";
+        next.detail = record.text = (char *)reason;
     }
     record.job_state = &next;
     SET(&record, job, id);

@@ -183,6 +183,16 @@ void retries_describe_saves(const struct core *core, const struct job *job,
         facts->basis = basis_after(job, facts);
 }
 
+bool retries_may_repeat(const struct core *core, const struct job *job)
+{
+    struct attempt_facts facts = { .is_program = true };
+
+    if (!job->spec->message->program || !needs_save(core, job, WAFER__CAUSE__REQUEUED))
+        return true;
+    retries_describe_saves(core, job, &facts);
+    return basis_can_resume(facts.basis);
+}
+
 bool retries_may_interrupt(const struct core *core, const struct job *job)
 {
     Wafer__ProgramExit__Basis reported = job_progress(job)->basis;

@@ -14,6 +14,8 @@ Wafer__RetryTerms retries_terms_for_agent(const struct core *core, const struct 
 /* What the job's checkpoints add to `facts`, which must have its exit. */
 void retries_describe_saves(const struct core *core, const struct job *job,
                             struct attempt_facts *facts);
+/* Whether another attempt is safe even if the last one has finished the work. */
+bool retries_may_repeat(const struct core *core, const struct job *job);
 /* Whether Waferd may stop the job for a voluntary move, because the job would lose no work that it
  * cannot repeat safely. */
 bool retries_may_interrupt(const struct core *core, const struct job *job);
