@@ -131,6 +131,11 @@ def test_remote_metrics_need_a_token_that_sees_all_jobs(site):
     )
 
 
+def test_metrics_behind_a_proxy_always_need_a_token(site):
+    site.start(http={"listen": "127.0.0.1:0", "url": "https://waferd.example.org"})
+    same([site.open("/metrics", token=token).status for token in ("", site.new_token("--read-only"))], [401, 200])
+
+
 def test_metrics_count_what_happened(site):
     site.write(
         "policies/scheduling.yaml",

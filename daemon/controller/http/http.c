@@ -30,7 +30,8 @@ struct http {
     char *cert, *key, *openapi;
     char *own_host;    /* the address, or the machine's name if it listens on all addresses */
     struct url public; /* where users reach it */
-    char *origin;      /* the same, as text */
+    bool is_behind_proxy;
+    char *origin; /* the same, as text */
 };
 
 /* ---- guards ---- */
@@ -57,6 +58,12 @@ static bool is_our_host(const struct http *http, const char *header)
         if (strcasecmp(url.host, http->settings->hosts[i]) == 0)
             return true;
     return false;
+}
+
+/* A proxy need not mark its requests: nginx does not by default. */
+static bool is_local_user(const struct http *http, const struct exchange *exchange)
+{
+    return !http->is_behind_proxy && exchange_is_local(exchange);
 }
 
 /* Browsers set these headers; other clients have no origin. */
@@ -131,7 +138,7 @@ static void serve(struct http *http, struct exchange *exchange)
         serve_health(http->daemon, exchange);
     else if (strcmp(path, "/metrics") != 0)
         files_respond(http->files, exchange);
-    else if (exchange_is_local(exchange) && !settings_are_personal(http->daemon->settings))
+    else if (is_local_user(http, exchange) && !settings_are_personal(http->daemon->settings))
         metrics_respond(http->daemon, http->monitor, exchange);
     else
         calls_begin(http->calls, exchange, NULL, NULL);
@@ -235,6 +242,7 @@ static int start_server(struct http *http, struct diag *diag)
     log_notice("serving HTTP at %s", own);
     bool has_url = settings->url && url_parse(settings->url, &http->public, NULL) == 0;
     http->origin = has_url ? url_origin(&http->public) : TAKE(own);
+    http->is_behind_proxy = has_url && http_address_is_loopback(&address.any);
     return 0;
 }
 
