@@ -94,6 +94,15 @@ static bool ends_number(const char *end)
            !after(next, "→");
 }
 
+/* The percentage of "9870/10000 (99%)" is rounded, so two runs would tie. */
+static double exact_percent(const char *fraction, double printed)
+{
+    char *slash;
+    double part = strtod(fraction, &slash), exact = 100 * part / strtod(slash + 1, NULL);
+
+    return fabs(exact - printed) < 1 ? exact : printed;
+}
+
 /* Returns the end of the number, or NULL. */
 static const char *read_number(const char *text, struct pair *ret)
 {
@@ -102,11 +111,14 @@ static const char *read_number(const char *text, struct pair *ret)
 
     while (is_digit(*rest))
         rest++;
-    /* "9870/10000 (99%)" */
     const char *share =
         rest > digits && *rest == '/' ? rest + 1 + strspn(rest + 1, "0123456789 ") : "";
-    if (*share == '(' && share[1 + strspn(share + 1, "0123456789. ")] == '%')
-        return read_number(skip_blanks(share + 1), ret);
+    if (*share == '(' && share[1 + strspn(share + 1, "0123456789. ")] == '%') {
+        rest = read_number(skip_blanks(share + 1), ret);
+        if (rest)
+            ret->value = exact_percent(text, ret->value);
+        return rest;
+    }
     bool is_word =
         rest == digits && (strncasecmp(rest, "nan", 3) == 0 || strncasecmp(rest, "inf", 3) == 0);
     if ((rest == digits && *rest != '.' && !is_word) || (*rest | 0x20) == 'x')
@@ -234,6 +246,34 @@ static void add_pair(struct scan *scan, const struct phrase *phrase, struct pair
         scan->pairs[scan->count++] = *pair;
 }
 
+/* Whether the line has a count such as "[ 10/196]". */
+static bool counts_batches(const char *line)
+{
+    for (const char *at = line; (at = strchr(at, '[')); at++) {
+        const char *slash = at + 1 + strspn(at + 1, "0123456789 ");
+        if (*slash == '/' && is_digit(slash[-1]) &&
+            slash[1 + strspn(slash + 1, "0123456789 ")] == ']')
+            return true;
+    }
+    return false;
+}
+
+/* The meters of timm, torchvision and PyTorch's examples print the batch's value, and then the
+ * average so far: "[ 10/196] Acc@1 50.00 ( 51.00)". Elsewhere such a number may be a deviation. */
+static const char *read_average(const struct scan *scan, const char *end, struct pair *pair)
+{
+    const char *open = skip_blanks(end);
+    struct pair average;
+
+    if (*open != '(' || !counts_batches(scan->line))
+        return end;
+    const char *close = read_number(skip_blanks(open + 1), &average);
+    if (!close || *close != ')')
+        return end;
+    pair->value = average.value;
+    return close;
+}
+
 static void find_pairs(struct scan *scan)
 {
     struct phrase phrase = {};
@@ -255,8 +295,10 @@ static void find_pairs(struct scan *scan)
         add_word(scan, &phrase, word);
         at += word.length;
         const char *end = read_value(scan, at, &pair);
-        if (end)
+        if (end) {
+            end = read_average(scan, end, &pair);
             add_pair(scan, &phrase, &pair);
+        }
         if (end && !(phrase.follows_value && !pair.has_separator))
             at = end;
         else if (*at == '=')
