@@ -88,6 +88,15 @@ class Lightning(Case):
         self.assert_same(second, self.plain(fit), 12)
         self.assertEqual((second.loaded, second.field("step", "step")[-1], second.warnings), ([12], 24, ""))
 
+    def test_the_last_reported_loss_is_that_of_the_last_step(self):
+        def last_loss():
+            kept = []
+            fit(before=lambda trainer, model, data: kept.append(trainer))
+            return float(kept[0].callback_metrics["loss"])
+
+        attempt = self.job.run(last_loss)
+        self.assertEqual([attempt.field("step", key)[-1] for key in ("step", "loss")], [24, attempt.value])
+
     def test_an_old_release_warns_only_of_a_save_that_pytorch_refuses(self):
         def script(value, at=None):
             lightning.__version__ = "2.1.0"

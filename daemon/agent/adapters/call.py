@@ -127,6 +127,7 @@ class Call:
         self.first_step: int | None = None
         self.step: int | None = None
         self.reported_step: int | None = None
+        self.read_loss: Callable[[], float | None] | None = None  # of `step`
         self.started_at = self.reported_at = 0.0
         self.shape: Fact = {}
         self.initial_nans: set[str] = set()
@@ -351,7 +352,7 @@ class Call:
         self, step: int, read_loss: Callable[[], float | None] | None = None, model: Any = None, is_long: bool = False
     ) -> None:
         """The loss is read about once a second, because that waits for the GPU. A long step is always reported."""
-        is_first, self.step = self.step is None, step
+        is_first, self.step, self.read_loss = self.step is None, step, read_loss
         if self.rank:
             return
         if is_first:
@@ -567,7 +568,8 @@ class Call:
     @guarded
     def end(self, error: BaseException | None) -> None:
         if self.step != self.reported_step and self.step is not None:
-            self.report_step(self.step)
+            self.report_step(self.step, self.read_loss() if self.read_loss and error is None else None)
+        self.read_loss = None
         if error is None:
             self.confirm_saves(RANK_WAIT_SECONDS)
             if self.result is not None:

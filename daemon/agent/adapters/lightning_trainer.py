@@ -214,8 +214,7 @@ class Fit:
         else:
             facts.warn(f"{problem}; for an exact resume, {remedy}")
 
-    def read_loss(self, outputs: Any) -> float | None:
-        loss = outputs.get("loss") if isinstance(outputs, dict) else outputs
+    def read_loss(self, loss: Any) -> float | None:
         if not isinstance(loss, sys.modules["torch"].Tensor) or loss.numel() != 1:
             return None
         return float(loss.detach()) * self.trainer.accumulate_grad_batches  # Lightning has divided it
@@ -229,7 +228,8 @@ class Fit:
         if call.step is None and call.save:
             # ModelCheckpoint never deletes the save that this names, so each restart would leave one more behind.
             self.trainer._checkpoint_connector._ckpt_path = self.own_argument
-        call.stepped(step, lambda: self.read_loss(outputs), self.trainer.lightning_module)
+        loss = outputs.get("loss") if isinstance(outputs, dict) else outputs  # the other outputs may be large
+        call.stepped(step, lambda: self.read_loss(loss), self.trainer.lightning_module)
 
     @guarded
     def before_hook(self, name: str, arguments: tuple[Any, ...]) -> None:
