@@ -17,20 +17,20 @@
 #include "cli/client/connection.h"
 #include "cli/client/jobs/dependencies.h"
 #include "cli/client/jobs/job_names.h"
-#include "cli/client/list_pages.h"
 #include "cli/client/jobs/replaced_runs.h"
 #include "cli/client/jobs/runs.h"
 #include "cli/client/jobs/targets.h"
+#include "cli/client/list_pages.h"
 #include "cli/options/command.h"
 #include "cli/options/message.h"
 #include "cli/options/sbatch_words.h"
 #include "cli/options/slurm_time.h"
+#include "cli/spec/model_files.h"
+#include "cli/spec/program_spec.h"
 #include "cli/spec/resources/batch_spec.h"
 #include "cli/spec/resources/exclusive.h"
 #include "cli/spec/resources/gpu_request.h"
-#include "cli/spec/model_files.h"
 #include "cli/spec/resources/node_choice.h"
-#include "cli/spec/program_spec.h"
 #include "cli/spec/resources/system_request.h"
 #include "cli/text/user.h"
 #include "io/files.h"
@@ -94,9 +94,12 @@ static const struct {
     enum flag_id flag;
     const char *assignment;
 } implied[] = {
-    { FLAG_SNAPSHOT, "program.snapshot.bytes=0" }, { FLAG_STDIN, "program.interactive=true" },
-    { FLAG_STDIN, "retry.never=[PROGRAM]" },       { FLAG_PTY, "program.interactive=true" },
-    { FLAG_PTY, "retry.never=[PROGRAM]" },         { FLAG_PTY, "program.hang_timeout=unlimited" },
+    { FLAG_SNAPSHOT, "program.snapshot.bytes=0" },
+    { FLAG_STDIN, "program.interactive=true" },
+    { FLAG_STDIN, "retry.never=[PROGRAM]" },
+    { FLAG_PTY, "program.interactive=true" },
+    { FLAG_PTY, "retry.never=[PROGRAM]" },
+    { FLAG_PTY, "program.hang_timeout=unlimited" },
     { FLAG_WAIT_BACKGROUND, "program.wait_background=true" },
 };
 
@@ -195,10 +198,9 @@ static int add_dependency(const struct command *command, const char *kind, const
 static int add_after(const struct command *command, const char *text, struct buffer *list)
 {
     /* Only Slurm's form has alternatives and delays, as in afterok:7?after:8+10. */
-    owned(free) char *slurms =
-        strncmp(text, "after", strlen("after")) == 0 && strpbrk(text, "?+")
-            ? slurm_dependencies_translate(text)
-            : NULL;
+    owned(free) char *slurms = strncmp(text, "after", strlen("after")) == 0 && strpbrk(text, "?+")
+                                   ? slurm_dependencies_translate(text)
+                                   : NULL;
 
     if (slurms) {
         buffer_format(list, "%.*s", (int)strlen(slurms) - 2, slurms + 1);
@@ -477,7 +479,8 @@ char *spec_resolve_assignment(const char *assignment)
 {
     size_t length = strcspn(assignment, "=");
     owned(free) char *key = text_copy_length(assignment, length);
-    bool is_time = assignment[length] && (strcmp(key, "begin") == 0 || strcmp(key, "deadline") == 0);
+    bool is_time =
+        assignment[length] && (strcmp(key, "begin") == 0 || strcmp(key, "deadline") == 0);
     owned(free) char *time = is_time ? resolve_local_time(assignment + length + 1) : NULL;
 
     return time ? text_format("%s=%s", key, time) : text_copy(assignment);
@@ -531,8 +534,7 @@ int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct i
 }
 
 /* Frees the spec after an error. */
-static int complete(const struct command *given, struct import_notes *notes,
-                    Wafer__JobSpec **ret)
+static int complete(const struct command *given, struct import_notes *notes, Wafer__JobSpec **ret)
 {
     owned(free) char *queue = batch_spec_required_queue(given, &notes->sbatch);
     struct command with_queue = *given;
@@ -630,9 +632,14 @@ int spec_read_adjusted(const struct command *command, spec_adjust_fn *adjust, Wa
     owned(import_notes_done) struct import_notes notes = { .n_assumed = 0 };
     int exit = read_adjusted(command, adjust, ret, &notes);
 
-    if (!exit)
-        spec_print_notes(command, &notes, true);
-    return exit;
+    if (exit)
+        return exit;
+    spec_print_notes(command, &notes, true);
+    if (!(*ret)->program &&
+        (notes.format == IMPORT_HUGGING_FACE || notes.format == IMPORT_MODELZOO))
+        message_note(command, "the job is simulated, and trains no model; to train one, give its "
+                              "command to 'wafer run'");
+    return 0;
 }
 
 int spec_read(const struct command *command, Wafer__JobSpec **ret)

@@ -61,6 +61,9 @@ wafer import "$seeds/trainer.yaml" >"$folder/imported.yaml" && first=$(submit "$
     second=$(submit "$folder/imported.yaml") && run 0 wait "$first" "$second" && same "$(digest "$first")" "$(digest "$second")"
 ok 'a ModelZoo file runs like the job file that import prints'
 
+run 0 submit --hold "$seeds/trainer.yaml" && err_has 'trains no model' && run 0 submit --hold "$folder/imported.yaml" && ! err_has 'trains no model'
+ok "the submission of a trainer's own file says that the job is simulated"
+
 capped=$(submit --set 'cost={center: lab-7, cap: 10 EUR}' "$folder/small.yaml") && run 0 wait "$capped" &&
     is "$capped" .cost.center lab-7 && has_event "$capped" 'cost.cap reached' &&
     run 65 submit --set 'cost.cap=10 USD' "$folder/small.yaml" && err_has cost.cap
