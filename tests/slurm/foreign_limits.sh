@@ -103,6 +103,7 @@ ends_as_expected() { # ROUND CASE
     [ "$(expected "$2" 2)" != cut ] || has_event "$id" 'its work may be unfinished' || return
     [ "${2%.*}" != smaller ] || has_event "$id" 'Slurm job [0-9]* has continued its training' || return
     [ "$1.${2%.*}" != day.overrun ] || { run 0 logs "$id" && out_has "attempt 1 ended: Slurm's time limit was reached"; } || return
+    [ "${2%.*}" != delayed ] || is "$id" '.elapsed_s >= 120' true || return
     [ "${2#*.}" != shared ] || retry_had_less_time "$id" || return
     [ "${2#*.}" != late ] || has_whole_time "$id"
 }

@@ -82,8 +82,14 @@ static const struct {
     { LIMIT_CONTINUES, REDUCED, { LIMIT_WARNED, .has_saved = true, .has_failed = true } },
     { LIMIT_CONTINUES, { WITH_LIMIT, 20, 60, 60, 2 }, { LIMIT_WARNED, .has_saved = true } },
     { LIMIT_KEEPS_CAUSE, { WITH_LIMIT, 20, 60, 20, 2 }, { LIMIT_WARNED, .has_saved = true } },
-    { LIMIT_CONTINUES, LAST_RUN, { LIMIT_WARNED, 18 * MINUTE_US, .has_saved = true } },
-    { LIMIT_ENDS_JOB, LAST_RUN, { LIMIT_WARNED, 19 * MINUTE_US, .has_saved = true } },
+    /* The time that the controller counts decides whether any is left. */
+    { LIMIT_CONTINUES, LAST_RUN, { LIMIT_WARNED, 19 * MINUTE_US, .has_saved = true } },
+    { LIMIT_CONTINUES,
+      LAST_RUN,
+      { LIMIT_WARNED, 19 * MINUTE_US, 18 * MINUTE_US, .has_saved = true } },
+    { LIMIT_ENDS_JOB,
+      LAST_RUN,
+      { LIMIT_WARNED, 18 * MINUTE_US, 19 * MINUTE_US, .has_saved = true } },
     /* It finishes or crashes. */
     { LIMIT_KEEPS_CAUSE, REDUCED, { LIMIT_AHEAD, .has_saved = true } },
     { LIMIT_KEEPS_CAUSE, REDUCED, { .stage = LIMIT_WARNED } },

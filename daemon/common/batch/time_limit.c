@@ -40,12 +40,12 @@ bool time_limit_trusts_save(const struct time_limit *limit, const struct limit_e
 static enum limit_verdict judge_exit(const struct time_limit *limit, const struct limit_end *end)
 {
     bool is_warned = end->stage == LIMIT_WARNED;
-    bool is_used_up = end->ran_us >= limit->left_us;
 
     if (is_warned && end->has_successor)
         return end->has_failed ? LIMIT_ENDS_JOB : LIMIT_KEEPS_CAUSE;
     if (is_warned && end->has_saved && is_reduced(limit, end))
-        return is_used_up ? LIMIT_ENDS_JOB : LIMIT_CONTINUES;
+        return end->charged_us < limit->left_us ? LIMIT_CONTINUES : LIMIT_ENDS_JOB;
+    bool is_used_up = end->ran_us >= limit->left_us;
     bool was_left_to_slurm = is_warned || limit->is_script_time;
     return end->has_failed && is_used_up && was_left_to_slurm ? LIMIT_ENDS_JOB : LIMIT_KEEPS_CAUSE;
 }

@@ -36,9 +36,10 @@ struct limit_end {
         LIMIT_STOPPED, /* Waferd has stopped the program ahead of the cluster's limit */
         LIMIT_REACHED, /* Slurm has ended the job */
     } stage;
-    int64_t ran_us;
-    bool has_failed; /* the program has ended by itself, without success */
-    bool has_saved;  /* the attempt has a new save */
+    int64_t ran_us;     /* until the program's exit */
+    int64_t charged_us; /* the attempt's share of the job's limit; 0: it has not ended yet */
+    bool has_failed;    /* the program has ended by itself, without success */
+    bool has_saved;     /* the attempt has a new save */
     bool has_successor;
     bool is_cut_short; /* Waferd has reduced Slurm's limit for a maintenance */
 };

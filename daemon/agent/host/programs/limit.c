@@ -86,6 +86,15 @@ enum limit_verdict limit_judge_if_saved(const struct hosted *attempt)
     return judge(attempt, end);
 }
 
+/* The controller counts the times in `end`. The agent's later calls to Slurm cost the job nothing.
+ */
+static int64_t charged_us(const struct hosted *attempt, const Wafer__AttemptEnd *end)
+{
+    if (!end)
+        return boottime_us() - attempt->launch->boottime_us;
+    return end->started ? end->time_us - end->started_us : 0;
+}
+
 /* `end` may already have the cause that follows from the verdict. A NaN loss or a setback has a
  * remedy of its own, so such an attempt does not simply continue. */
 enum limit_verdict limit_judge(const struct hosted *attempt, const Wafer__AttemptEnd *end,
@@ -101,6 +110,7 @@ enum limit_verdict limit_judge(const struct hosted *attempt, const Wafer__Attemp
 
     if (facts.stage == LIMIT_AHEAD && run->is_at_limit && was_stopped)
         facts.stage = LIMIT_STOPPED;
+    facts.charged_us = charged_us(attempt, end);
     facts.has_failed = !is_interrupted && !cause_is_completion(end->cause);
     facts.has_saved = has_saved && (facts.stage != LIMIT_WARNED || is_plain);
     return judge(attempt, facts);
@@ -114,7 +124,8 @@ void limit_pass_on(const struct hosted *attempt, Wafer__StartJob *next)
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, own->spec.len, own->spec.data);
     const struct slurm_run *run = &attempt->programs->run;
     bool is_renewed = spec && spec->program->batch && !run->is_at_limit && !slurm_run_retries(run);
-    int64_t ran_us = boottime_us() - attempt->launch->boottime_us;
+    struct translated_end storage;
+    int64_t ran_us = charged_us(attempt, slurm_known_end(attempt, &storage));
 
     wafer__job_spec__free_unpacked(spec, NULL);
     next->stop_after_us = own->stop_after_us - (is_renewed ? 0 : ran_us);

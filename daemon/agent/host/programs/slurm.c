@@ -194,9 +194,8 @@ static enum run_stage stage_of(const struct hosted *attempt)
     return attempt->slurm.has_prepared ? ATTEMPT_RUNNING : ATTEMPT_PREPARING;
 }
 
-/* How the attempt ends, or NULL if the supervisor has not said so yet. */
-static const Wafer__AttemptEnd *known_end(const struct hosted *attempt,
-                                          struct translated_end *storage)
+const Wafer__AttemptEnd *slurm_known_end(const struct hosted *attempt,
+                                         struct translated_end *storage)
 {
     const Wafer__RunStatus *provisional = attempt->slurm.provisional;
 
@@ -209,7 +208,7 @@ static const Wafer__AttemptEnd *known_end(const struct hosted *attempt,
 static bool has_new_save(const struct hosted *attempt)
 {
     struct translated_end storage;
-    const Wafer__AttemptEnd *end = known_end(attempt, &storage);
+    const Wafer__AttemptEnd *end = slurm_known_end(attempt, &storage);
 
     if (end && end->exit && end->exit->saved == WAFER__PROGRAM_EXIT__SAVED__POSSIBLY &&
         !end->step && time_limit_trusts_save(&attempt->programs->limit, &attempt->slurm.limit_end))
@@ -221,7 +220,7 @@ static bool has_new_save(const struct hosted *attempt)
 /* Its `end` is NULL if the supervisor has not said yet how the attempt ends. */
 static struct run_ending ending_of(const struct hosted *attempt, struct translated_end *storage)
 {
-    const Wafer__AttemptEnd *end = known_end(attempt, storage);
+    const Wafer__AttemptEnd *end = slurm_known_end(attempt, storage);
     bool has_saved = has_new_save(attempt);
 
     return (struct run_ending){ .start = attempt->launch->start,
@@ -237,7 +236,7 @@ static enum run_end end_of(const struct hosted *attempt)
 {
     struct translated_end storage;
 
-    if (!known_end(attempt, &storage))
+    if (!slurm_known_end(attempt, &storage))
         return END_OTHER;
     const struct run_ending ending = ending_of(attempt, &storage);
     enum run_end end = slurm_run_classify(&ending);

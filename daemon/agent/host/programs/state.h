@@ -11,6 +11,7 @@
 #include "engine/slurm_run.h"
 #include "host/programs/programs.h"
 #include "host/setup/platforms.h"
+#include "model/attempt_files.h"
 #include "spool/spool.h"
 
 struct gpu_verdict {           /* see gpu_tests.c; times are CLOCK_BOOTTIME, or 0 */
@@ -208,6 +209,9 @@ void slurm_on_status(struct hosted *attempt, Wafer__RunStatus *status);
 bool slurm_expects_requeue(struct programs *programs);
 /* Call this before the agent exits. */
 void slurm_on_exit(struct programs *programs);
+/* How the attempt ends, or NULL if the supervisor has not said so yet. */
+const Wafer__AttemptEnd *slurm_known_end(const struct hosted *attempt,
+                                         struct translated_end *storage);
 /* The terms of the next run. The attempt must have terms. */
 Wafer__RetryTerms slurm_next_retry_terms(const struct hosted *attempt);
 /* Say in the end what part Slurm had in it. */
