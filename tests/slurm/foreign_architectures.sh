@@ -25,6 +25,17 @@ add_archive() (
 are_other() { echo "$*" >"$folder/cluster/site/others"; } # HOST...
 up_fails() { run 1 up --timeout "$patience" --slurm cluster --native --set poll=1s "$@"; }
 
+# The controller's log does not say why a job waits for its submission.
+report_with_pool() {
+    {
+        wafer explain "$(last_job)"
+        as_root one ps -ef
+        cluster_run sh -c 'df -m /scratch; du -sm /scratch/agent/*; ps -fu grace'
+    } 2>&1 | sed 's/^/# /'
+    end_report
+}
+after_failure=report_with_pool
+
 cp "$top_builddir/examples/programs/charlm" "$top_srcdir/LICENSE" . &&
     foreign_start 2 &&
     install /bin/uname "$folder/cluster/site/real-uname" &&
