@@ -36,7 +36,7 @@ baseline import model base
 archive io model base
 code    io model base
 spool   io net gpu model base
-exec/files     spool io archive net batch model base
+exec/files     code spool io archive net batch model base
 exec/isolation spool io net gpu model base
 exec    exec/files exec/isolation code spool io archive engine net batch gpu model base
 remote  io vault net model base

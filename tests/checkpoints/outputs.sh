@@ -98,6 +98,7 @@ ok 'a deleted save does not stand in for a new one of its number that is still b
 
 other=$(start --output-dir both sleep 999) && within 20 logged "$other" starting && id=$(start --output-dir both ./trains) &&
     within 20 has_verified "$id" 10 && touch tear && within 20 logged "$id" tearing && held "$id" && echo theirs >both/step-10.pt &&
+    run 0 release "$id" && within 20 logged "$id" candidate: && within 20 is "$id" .state HELD &&
     run 0 release "$id" && ends 0 "$id" && logged "$id" "resumed step-10.pt $(cksum <weights)" &&
     same "$(files_in both) $(cat both/step-10.pt)" 'best.pt step-10.pt step-20.pt train.py theirs' &&
     has_event "$id" 'WARNING.*another job' && within 20 has_event "$other" 'WARNING.*another job' && run 0 cancel "$other"

@@ -43,7 +43,8 @@ id=$(start --output-dir b ./tune b net_) && within 30 has_verified "$id" 1 && to
     goes_back 2 && logged "$id" "only a guess" && same "$(cat b/position.json)" 2
 ok 'a guessed save restores nothing'
 other=$(start --output-dir c sleep 999) && within 30 logged "$other" starting && tunes c epoch_ && run 0 resume "$id" --from 1 &&
-    within 30 logged "$id" 'attempt 2 has state 2' && logged "$id" 'WAFER_RESUME_FROM is /.*epoch_1' && ended && run 0 cancel "$other"
+    within 30 logged "$id" candidate: && within 30 is "$id" .state HELD && run 0 release "$id" &&
+    within 30 logged "$id" 'attempt 3 has state 2' && logged "$id" 'WAFER_RESUME_FROM is /.*epoch_1' && ended && run 0 cancel "$other"
 ok 'nothing is restored in a directory that another job uses'
 mkdir project && cp helpers tune project && cd project && tunes . epoch_ && ended && goes_back 1 held && same "$(cat position.json)" 2
 ok 'in the working directory, only weights and files that are named as state are restored'

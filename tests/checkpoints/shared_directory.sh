@@ -112,6 +112,20 @@ run 0 release "$a" &&
     loads_next 'b at 50'
 ok 'a plain release warns and accepts the newest save, also at later restarts'
 
+program reads <<'END'
+exec ./trains "$1" "$2" "$WAFER_RESUME_FROM"
+END
+program ignores <<'END'
+# It needs no $WAFER_RESUME_FROM.
+exec ./trains "$1" "$2" "$2"
+END
+wrapped() { # WRAPPER NAME: sets $id
+    mkdir -p "$1.d/$2" && echo nothing >"$1.d/$2/last.pt" &&
+        id=$(wafer run --detach -q --set "$quick" --output-dir "$1.d" "./$1" "$2" "$1.d/$2/last.pt") &&
+        within 20 logged "$id" 'attempt 1 loaded'
+}
+wrapped_pair() { wrapped "$1" a && a=$id && wrapped "$1" b && b=$id && both_save 10; }
+
 warns() {
     run 0 run --detach --hold --resume-args '${WAFER_RESUME_FROM}' "$@" true &&
         err_has 'same output directory'
@@ -124,6 +138,34 @@ warns --output-dir ./runs &&
     ! err_has 'same output directory' &&
     end_both
 ok 'a submission warns of the shared directory'
+
+wrapped_pair reads &&
+    within 20 is "$a" .after_crash.reason SHARED_DIRECTORY &&
+    crash &&
+    is_held &&
+    run 0 release "$a" --save a &&
+    loads_next 'a at 10' &&
+    end_both
+ok 'a script that reads WAFER_RESUME_FROM from its environment is held too'
+echo 'echo "$WAFER_RESUME_FROM"' >save.sh &&
+    wrapped_pair ignores &&
+    crash &&
+    loads 2 'a at 10' &&
+    end_both
+ok 'a script that finds its own save is not, whatever other scripts the project has'
+mkdir packed && cp helpers trains packed && echo 'import os; print("loaded", os.getenv("WAFER_RESUME_FROM"))' >packed/load.py &&
+    packed() {
+        id=$(cd packed && wafer run --detach -q --snapshot --set "$quick" --output-dir "$OLDPWD/packed.d" \
+            sh -c 'python3 load.py && exec ./trains "$@"' - "$OLDPWD/$1" "$OLDPWD/packed.d/$1/last.pt") &&
+            within 20 logged "$id" 'attempt 1 loaded'
+    } &&
+    packed a && a=$id && packed b && b=$id &&
+    both_save 10 &&
+    crash &&
+    is_held &&
+    logged "$a" 'candidate: .*/packed.d/b/last.pt' &&
+    end_both
+ok "a snapshot's Python that reads the variable is held"
 
 trains before a exp1/last.pt && a=$id &&
     tell a 'save 10' &&

@@ -1,8 +1,8 @@
 # tests/exec — the parts of wafer-run that need no agent
 check_PROGRAMS += tests/exec/test_archive tests/exec/test_output
 TESTS += tests/exec/test_archive tests/exec/test_output
-tests_exec_test_archive_LDADD = libexec.a libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
-tests_exec_test_output_LDADD = libexec.a libfiles.a $(SIM_LIBS) $(CHECK_LIBS)
+tests_exec_test_archive_LDADD = libexec.a libfiles.a libcode.a $(SIM_LIBS) $(CHECK_LIBS)
+tests_exec_test_output_LDADD = libexec.a libfiles.a libcode.a $(SIM_LIBS) $(CHECK_LIBS)
 
 check_PROGRAMS += tests/exec/test_metrics
 TESTS += tests/exec/test_metrics

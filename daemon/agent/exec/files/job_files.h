@@ -22,8 +22,9 @@ struct job_files {
     bool has_private_files;    /* the private directory is that of the last attempt */
     bool is_shared;            /* with another job */
     Wafer__Sharing *sharing;   /* see sharing.h; may be NULL */
-    bool is_superseded;        /* a later attempt of this job has marked the directory */
-    struct format any_format;  /* a save by the job's options, or without them ... */
+    enum { VARIABLE_UNKNOWN, VARIABLE_READ, VARIABLE_UNREAD } resume_variable; /* sharing.c */
+    bool is_superseded;       /* a later attempt of this job has marked the directory */
+    struct format any_format; /* a save by the job's options, or without them ... */
     char *foreign_save; /* ... and the first of those, while the framework has none; or NULL */
     /* The free space that the program's next two saves need, and their file system. */
     _Atomic uint64_t room_bytes, room_device;

@@ -9,7 +9,9 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "code/code_lines.h"
 #include "exec/files/restore/restore.h"
+#include "exec/files/restore/workdir.h"
 #include "exec/files/saves/candidates.h"
 #include "exec/files/survey.h"
 #include "io/files.h"
@@ -204,13 +206,30 @@ static int64_t last_saves_since_ns(const struct resumption *self, const struct r
                : since_ns;
 }
 
+/* Whether the program would load the resume point. This may search its code, so ask it last. */
+static bool gets_save(struct job_files *job_files)
+{
+    const struct attempt *attempt = job_files->attempt;
+
+    if (job_files->resume_variable == VARIABLE_UNKNOWN) {
+        bool is_staged = attempt->spec->program->snapshot && !job_files->tree.code_root;
+        owned(free) char *directory =
+            is_staged ? text_format("%s/" SCRATCH_STAGED_CODE, attempt->scratch_dir)
+                      : text_copy(".");
+        bool reads = resuming_passes_path(attempt->spec->program) ||
+                     code_has_line(attempt->spec, directory, attempt->home, "WAFER_RESUME_FROM");
+        job_files->resume_variable = reads ? VARIABLE_READ : VARIABLE_UNREAD;
+    }
+    return job_files->resume_variable == VARIABLE_READ;
+}
+
 static enum save_doubt doubt_of(const struct resumption *self, const struct restart *restart,
                                 const struct choice *choice)
 {
     struct job_files *job_files = self->job_files;
     const char *path = choice->path;
 
-    if (!path || !resuming_passes_path(job_files->attempt->spec->program))
+    if (!path || job_files->resume_variable == VARIABLE_UNREAD)
         return SAVE_DOUBT_NONE;
     bool may_be_foreign = is_from_shared_period(job_files, restart, choice) &&
                           !has_pattern_proof(job_files, restart->listing);
@@ -218,7 +237,8 @@ static enum save_doubt doubt_of(const struct resumption *self, const struct rest
     bool has_others = !restart->is_rollback && !job_files->is_shared &&
                       candidates_have_several_saves(&job_files->saves.format, restart->listing,
                                                     last_saves_since_ns(self, restart));
-    if (!(may_be_foreign || has_others) || is_recorded_as_own(self, restart, path))
+    if (!(may_be_foreign || has_others) || is_recorded_as_own(self, restart, path) ||
+        !gets_save(job_files))
         return SAVE_DOUBT_NONE;
     return may_be_foreign ? SAVE_DOUBT_OTHER_JOB : SAVE_DOUBT_SEVERAL_SAVES;
 }

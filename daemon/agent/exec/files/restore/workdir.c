@@ -15,7 +15,7 @@
 
 static char *staging_path(const struct job_files *job_files)
 {
-    return text_format("%s/code", job_files->attempt->scratch_dir);
+    return text_format("%s/" SCRATCH_STAGED_CODE, job_files->attempt->scratch_dir);
 }
 
 static int unpack(struct transfer *store, const Wafer__CodeSnapshot *snapshot, int root,

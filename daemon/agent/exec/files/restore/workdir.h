@@ -9,6 +9,8 @@
 #include "exec/files/job_files.h"
 #include "model/code_snapshot.h"
 
+#define SCRATCH_STAGED_CODE "code" /* has the snapshot between the two calls */
+
 /* Before the outputs are restored: unpack the snapshot aside, add its links, and list it in the
  * tree. Also write the import hooks. -ENOPKG */
 int workdir_fetch(struct job_files *job_files, struct diag *diag);
