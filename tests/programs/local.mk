@@ -4,6 +4,7 @@ dist_check_SCRIPTS += tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/diff.sh tests/programs/edits.sh tests/programs/run.sh tests/programs/moves.sh tests/programs/series.sh tests/programs/provenance.sh \
   tests/programs/stops.sh tests/programs/background.sh tests/programs/names.sh tests/programs/pipeline.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/fetch.sh tests/programs/python_project.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
+  tests/programs/no_protection.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/reuse.sh tests/programs/host_access.sh tests/programs/outage.sh \
   tests/programs/ranks.sh \

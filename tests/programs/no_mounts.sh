@@ -23,6 +23,18 @@ ok 'a drill is preceded by a warning, and its failure names the remedy'
 id=$(start --output-dir passed --fallback gpu ./train '${WAFER_OUTPUT_DIR}') && within 30 has_verified "$id" 6 &&
     run 0 fallback --drill "$id" && ! err_has warning && ends 0 "$(last_job)"
 ok 'a program that is passed its directory needs no mount'
+drill=$(last_job) && same "$(xargs <starts)" 'wafer wafer' && logged "$drill" 'read-only in this drill.*--snapshot'
+ok 'its drill cannot write to the working directory'
+
+mkdir "$folder/results" "$folder/cache" && ln -s results "$folder/link" && program tries <<'END'
+for file in "$2/results/best" "$2/link/best" "$2/cache/file" "$TMPDIR/file"; do echo "$WAFER_POOL" >"$file"; done
+[ "$WAFER_POOL" = wafer ] || { rm "$2/results/best"; truncate -s 0 "$2/results/best"; mv "$2/results" "$2/cache"; }
+mkdir -p "$1/new" && mv "$TMPDIR/file" "$1/new" && exec ./train "$1"
+END
+wafer cancel -q --now --yes --all >/dev/null && within 30 all_free &&
+    id=$(start --output-dir "$folder/results" --fallback gpu ./tries '${WAFER_OUTPUT_DIR}' "$folder") && within 30 has_verified "$id" 6 &&
+    run 0 fallback --drill "$id" && ends 0 "$(last_job)" && same "$(cat "$folder/results/best" "$folder/cache/file" | xargs)" 'wafer gpu'
+ok "nor to the user's output directory, but to other directories"
 
 id=$(start --output-dir named --fallback gpu sh -c 'printenv WAFER_OUTPUT_DIR; exec ./train named') && within 30 has_verified "$id" 6 &&
     rm starts && run 0 fallback --drill "$id" && ends 1 "$(last_job)" && [ ! -e starts ] && run 0 cancel --now "$id"

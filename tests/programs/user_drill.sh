@@ -68,7 +68,11 @@ ok "it can read the user's directory, but fails if it also writes there"
 install -d -o user1 here && cp helpers here && cd here && as_user touch log &&
     drills 0 --env "ALSO=$PWD/log" --output-dir . ../steps '${WAFER_OUTPUT_DIR}' && same "$(cat log pool | xargs)" 'wafer wafer'
 ok 'a directory that contains the working directory is writable, but keeps its files'
-install -d -o user1 ../above ../above/tmp && cd .. &&
+install -d -o user1 below && cp helpers below && cd below && as_user sh -c ': >../log' &&
+    drills 0 --env "ALSO=$OLDPWD/log" --output-dir .. sh -c 'test -e helpers -a ! -e below && exec ../../steps "$1"' - '${WAFER_OUTPUT_DIR}' &&
+    same "$(xargs <../log)" wafer
+ok 'so does its part above the working directory'
+cd .. && install -d -o user1 ../above ../above/tmp && cd .. &&
     TMPDIR=$PWD/above/tmp drills 0 --output-dir above ./steps '${WAFER_OUTPUT_DIR}' && same "$(cat above/pool)" wafer
 ok 'a temporary directory within it stays writable'
 mkdir data && mount -t tmpfs none data && as_user sh -c 'echo first >log' && keeps_log log --output-dir mounted ./steps mounted &&

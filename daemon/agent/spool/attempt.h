@@ -39,9 +39,10 @@ struct attempt {
                                exec/environment/scratch_reuse.h */
     const char *output_dir; /* checkpoint.output_dir, absolute; or NULL */
     const char *inner_dir;  /* instead, if it is within the directory of a snapshot */
-    const char *hidden_dir, *read_only_dir; /* see redirect.h */
-    const char *link;                       /* checkpoint.dir, once it exists */
-    bool is_unstored; /* the checkpoint directory may hold files that the vault lacks */
+    const char *hidden_dir, *read_only_dir, *overlaid_dir; /* see redirect.h */
+    bool lacks_mounts; /* so the last two of them have a write ban instead */
+    const char *link;  /* checkpoint.dir, once it exists */
+    bool is_unstored;  /* the checkpoint directory may hold files that the vault lacks */
     /* An attempt with another confinement has left files elsewhere; see isolation/privacy.h. */
     bool has_other_directory;
     bool has_two_trainers; /* see model/trainer/adapt.h */

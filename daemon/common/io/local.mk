@@ -21,4 +21,5 @@ libio_a_SOURCES = \
   daemon/common/io/standard_output.h \
   daemon/common/io/system.c daemon/common/io/system.h \
   daemon/common/io/tcp_port.c daemon/common/io/tcp_port.h \
+  daemon/common/io/write_ban.c daemon/common/io/write_ban.h \
   daemon/common/io/zone_file.c daemon/common/io/zone_file.h

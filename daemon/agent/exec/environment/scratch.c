@@ -246,7 +246,7 @@ static int make_output_dir(struct attempt *attempt, struct diag *diag)
                          "the output directory leads to %s, but this job's outputs must stay in "
                          "its snapshot",
                          attempt->output_dir);
-    return attempt->output_dir && redirect_is_needed(attempt) ? redirect_prepare(attempt, diag) : 0;
+    return 0;
 }
 
 int scratch_enter(struct attempt *attempt, struct diag *diag)
@@ -266,7 +266,9 @@ int scratch_enter(struct attempt *attempt, struct diag *diag)
                          : errno == ENOENT && !attempt->spec->program->snapshot ? SEND_WORKDIR
                                                                                 : "");
     int r = spec && spec->dir ? make_link(attempt, directory, diag) : 0;
-    return r == 0 && spec && spec->output_dir ? make_output_dir(attempt, diag) : r;
+    if (r == 0 && spec && spec->output_dir)
+        r = make_output_dir(attempt, diag);
+    return r == 0 && redirect_is_needed(attempt) ? redirect_prepare(attempt, diag) : r;
 }
 
 /* ---- the end ---- */
