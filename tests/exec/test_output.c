@@ -199,7 +199,7 @@ START_TEST(only_certain_readings_stop_a_job)
         if (alerts_find_restart(&progress, &output))
             alerts_warn_of_restart(&progress, &forecast, &output);
     }
-    ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, 21 * MINUTE_US) > 0,
+    ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, 0, 21 * MINUTE_US) > 0,
                      stories[_i].hangs);
     ck_assert_uint_eq(output.warnings.count, stories[_i].warning != NULL);
     if (stories[_i].warning)
@@ -266,10 +266,53 @@ START_TEST(silence_is_a_hang_only_within_a_training_call)
     progress_begin_call(&progress, 0, 100, SECOND_US);
     progress_take_fact(&progress, 1, 0.5, 2 * SECOND_US);
     progress_take_fact(&progress, 2, 0.5, 3 * SECOND_US);
-    ck_assert_int_gt(alerts_check_hang(&progress, &output, 0, 11 * MINUTE_US), 0);
+    ck_assert_int_gt(alerts_check_hang(&progress, &output, 0, 0, 11 * MINUTE_US), 0);
     progress.is_outside_training = true; /* it has stopped early */
-    ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, 11 * MINUTE_US), 0);
+    ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, 0, 11 * MINUTE_US), 0);
     progress_done(&progress);
+}
+END_TEST
+
+/* After its second step, the program prints nothing for 11 minutes. */
+static const struct {
+    uint64_t cpu_percent;
+    uint32_t gpu_percent;
+    bool hangs;
+} silences[] = {
+    { 2, 0, true },    /* a logger's threads in a deadlocked program */
+    { 100, 0, false }, /* an evaluation */
+    { 2, 90, false },
+};
+
+START_TEST(a_silent_program_hangs_only_if_it_is_idle)
+{
+    Wafer__Program program = WAFER__PROGRAM__INIT;
+    const Wafer__JobSpec spec = { .program = &program };
+    Wafer__StartJob start = WAFER__START_JOB__INIT;
+    Wafer__RunLaunch launch = { .start = &start };
+    const struct attempt attempt = { .spec = &spec, .launch = &launch };
+    struct job_log output = { .attempt = &attempt };
+    struct usage usage = { .attempt = &attempt };
+    Wafer__Gpu gpu = { .has_percent = true, .percent = silences[_i].gpu_percent };
+    int64_t now_us = boottime_us(), began_us = now_us - 11 * MINUTE_US;
+
+    progress_init(&progress, NULL);
+    progress_begin_call(&progress, 0, 100, SECOND_US);
+    progress_take_fact(&progress, 1, 0.5, 2 * SECOND_US);
+    progress_take_fact(&progress, 2, 0.5, 3 * SECOND_US);
+    for (uint64_t s = 10; s <= 660; s += 10) {
+        usage.use.run_ms = s * 1000;
+        usage_note_work(&usage, s * 10 * silences[_i].cpu_percent,
+                        began_us + (int64_t)s * SECOND_US);
+    }
+    usage_add_gpus(&usage, (Wafer__Gpu *[]){ &gpu }, 1, &output);
+    int64_t busy_us = usage.busy_us ? usage.busy_us - began_us : 0;
+    ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, busy_us, 11 * MINUTE_US) > 0,
+                     silences[_i].hangs);
+    ck_assert_uint_eq(output.warnings.count, !silences[_i].hangs);
+    progress_done(&progress);
+    strings_done(&output.warnings);
+    buffer_done(&output.unwritten);
 }
 END_TEST
 
@@ -407,6 +450,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_restart_is_reported_unless_it_has_continued, 0,
                         ELEMENTS(restarts));
     tcase_add_test(tcase, silence_is_a_hang_only_within_a_training_call);
+    tcase_add_loop_test(tcase, a_silent_program_hangs_only_if_it_is_idle, 0, ELEMENTS(silences));
     tcase_add_test(tcase, an_error_is_read_after_the_output_that_preceded_it);
     tcase_add_test(tcase, an_edited_format_applies_to_the_next_job);
     tcase_add_loop_test(tcase, a_job_far_beyond_its_cpus_gets_one_warning, 0, ELEMENTS(cpu_uses));

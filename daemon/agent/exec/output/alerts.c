@@ -74,13 +74,13 @@ void alerts_warn_of_restart(const struct progress *progress, const Wafer__Restar
 }
 
 /* The default is cautious, because an evaluation or the final save may take many steps' time: it
- * needs two certain steps and total silence. */
+ * needs two certain steps, total silence and idle processors. */
 int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,
-                          int64_t blocked_us, int64_t now_us)
+                          int64_t blocked_us, int64_t busy_us, int64_t now_us)
 {
     const Wafer__Limit *timeout = job_log->attempt->spec->program->hang_timeout;
     int64_t idle_us = now_us - max_i64(progress->reported_us, blocked_us);
-    int64_t silent_us = now_us - max_i64(job_log->printed_us, blocked_us);
+    int64_t silent_us = now_us - max_i64(max_i64(job_log->printed_us, busy_us), blocked_us);
     int64_t limit_us = max_i64(HANG_LEAST_US, HANG_GAPS * progress->longest_gap_us);
 
     if (job_log->attempt->first_rank > 0)

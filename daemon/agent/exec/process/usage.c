@@ -37,6 +37,7 @@ enum {
     SCRATCH_REPORTS = 32,     /* walks while all jobs fill their scratch space */
     CPU_PERIOD_MS = 3000,     /* a shorter burst, as while modules load, is harmless */
     CPU_EXCESS_PERCENT = 175, /* of the reserved CPUs */
+    BUSY_PERCENT = 10,        /* of one CPU or GPU; the threads of a waiting program use less */
     LOAD_PERIOD_MS = 3000,    /* the shortest of a point */
 };
 
@@ -175,6 +176,16 @@ char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms)
                        ", which can slow other jobs; reserve more with --cpus-per-task, or limit "
                        "its threads, for example with OMP_NUM_THREADS",
                        (percent + 50) / 100, reserved);
+}
+
+void usage_note_work(struct usage *usage, uint64_t cpu_ms, int64_t now_us)
+{
+    uint64_t period_ms = usage->use.run_ms - usage->work.run_ms;
+
+    if (cpu_ms * 100 > usage->work.cpu_ms * 100 + period_ms * BUSY_PERCENT)
+        usage->busy_us = now_us;
+    usage->work.run_ms = usage->use.run_ms;
+    usage->work.cpu_ms = cpu_ms;
 }
 
 /* ---- files ---- */
@@ -355,7 +366,9 @@ void usage_tick(struct usage *usage, int64_t now_us)
 
     if (now_us >= usage->sample_us) {
         sample(usage, now_us, true);
-        owned(free) char *warning = usage_judge_cpus(usage, program_cpu_ms(usage));
+        uint64_t cpu_ms = program_cpu_ms(usage);
+        usage_note_work(usage, cpu_ms, now_us);
+        owned(free) char *warning = usage_judge_cpus(usage, cpu_ms);
         if (warning)
             job_log_warn(usage->job_log, "%s", warning);
         usage->sample_us = now_us + (age_us < SAMPLE_US ? age_us : SAMPLE_US);
@@ -459,6 +472,8 @@ void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
     for (size_t i = 0; i < count; i++) {
         measured += gpus[i]->has_percent != 0;
         percent_sum += gpus[i]->percent;
+        if (gpus[i]->percent > BUSY_PERCENT)
+            usage->busy_us = boottime_us();
         uint64_t used_mib;
         if (!own_gpu_mib(usage, gpus[i], &used_mib))
             continue;

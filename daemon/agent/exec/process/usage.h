@@ -11,6 +11,7 @@ struct usage {
     struct job_log *job_log;
     Wafer__ResourceUse use;
     int64_t started_us, sample_us; /* 0 before the start; when the next sample is due */
+    int64_t busy_us;               /* when a sample last showed work on a CPU or GPU; or 0 */
     uint64_t gpu_samples, gpu_percent_sum, idle_samples;
     struct gpu_peaks peaks;
     bool lacked_gpu_memory; /* the program has failed with such a message */
@@ -18,6 +19,9 @@ struct usage {
         uint64_t run_ms, cpu_ms; /* of the program, when the current period began */
         bool has_warned;
     } cpus;
+    struct {
+        uint64_t run_ms, cpu_ms; /* of the program, when the current period began */
+    } work;
     struct {
         Wafer__Samples__Load next; /* has the latest sample of the GPUs and of the memory */
         uint64_t run_ms, cpu_ms;   /* of the program, when the period of `next` began */
@@ -42,6 +46,8 @@ void usage_tick(struct usage *usage, int64_t now_us);
 /* Give `cpu_ms`, the program's CPU time as of `use.run_ms`. Returns a warning, once, if it has
  * lately used far more CPUs than the job has reserved; otherwise NULL. The caller frees it. */
 char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms);
+/* Give the same `cpu_ms`. Sets `busy_us` if the program has lately computed. */
+void usage_note_work(struct usage *usage, uint64_t cpu_ms, int64_t now_us);
 /* Give the load since the last point, if usage_tick() has taken a sample since then. A program has
  * none in its first 3 s, so a short job stores nothing. */
 bool usage_take_load(struct usage *usage, Wafer__Samples__Load *ret);

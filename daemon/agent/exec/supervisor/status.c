@@ -32,7 +32,8 @@ static int64_t stalled_us(struct supervisor *self, int64_t now_us)
         if (since_us && now_us - max_i64(since_us, self->blocked_us) > STOPPED_US)
             return now_us - since_us;
     }
-    return alerts_check_hang(&self->progress, &self->job_log, self->blocked_us, now_us);
+    return alerts_check_hang(&self->progress, &self->job_log, self->blocked_us, self->usage.busy_us,
+                             now_us);
 }
 
 static void describe(const struct supervisor *self, Wafer__Progress *progress,
