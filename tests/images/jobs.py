@@ -104,6 +104,13 @@ def test_the_projects_source_hides_no_built_package():
     has(job.ends(), "path=other.")
     has(site.wafer("events", job.id).stdout, "package lib has modules")
     has(site.run(name, script, "--env", "PYTHONPATH", PYTHONPATH=entries).ends(), f"path={entries}.")
+    shell(f"mkdir {PROJECT}/code/tests; touch {PROJECT}/code/tests/__init__.py {PROJECT}/code/lib/built.c")
+    has(site.run(name, script, PYTHONPATH=entries).ends(), "path=other.")
+    for edit in "echo rate = 2 >__init__.py", ": >__init__.py; touch new.py":
+        shell(f"cd {PROJECT}/code/lib; {edit}")
+        job = site.run(name, script, PYTHONPATH=entries)
+        has(job.ends(), f"path={entries}.")
+        has(site.wafer("events", job.id).stdout, "lib differs from the image's copy")
     shell(f"touch {PROJECT}/code/lib/_built.so")
     has(site.run(name, script, PYTHONPATH=entries).ends(), f"path={entries}.")
 

@@ -39,7 +39,7 @@
     "@(WAFER_*|SLURM*|PET_*|MASTER_*|?(LOCAL_|NODE_|GROUP_)RANK|?(LOCAL_)WORLD_SIZE|"              \
     "CUDA_DEVICE_ORDER|MLFLOW_RUN_ID|MLFLOW_TRACKING_URI|@(LLAMA|VLLM)_API_KEY|HOME|USER|TMPDIR)"
 #define IMAGE_USER_BASE "WAFER_IMAGE_USER_BASE"
-enum { FIRST_WAIT_S = 10, LONGEST_WAIT_S = 300, PATIENCE_S = 3600 };
+enum { FIRST_WAIT_S = 10, LONGEST_WAIT_S = 300, PATIENCE_S = 3600, COMPARED_BYTES = 256 << 20 };
 
 static bool reports_refusal;
 static const Wafer__Container *joined;
@@ -123,50 +123,88 @@ static char *project_source(const Wafer__ImageHost *host, const char *list)
     return buffer_text(&kept);
 }
 
-/* Whether the installed package has a module that the source lacks, such as a compiled one. */
-static bool has_built_module(char *installed, const char *source)
+static bool have_same_contents(const char *one, const char *other)
 {
-    FTS *walk = fts_open((char *[]){ installed, NULL }, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    owned(buffer_done) struct buffer first = BUFFER_EMPTY, second = BUFFER_EMPTY;
+
+    return files_read_path(AT_FDCWD, one, COMPARED_BYTES, &first) == 0 &&
+           files_read_path(AT_FDCWD, other, COMPARED_BYTES, &second) == 0 &&
+           first.length == second.length &&
+           (!first.length || memcmp(buffer_data(&first), buffer_data(&second), first.length) == 0);
+}
+
+/* Whether the installed package has a module that the source lacks, such as a compiled one. */
+static bool is_built(const FTSENT *installed, const char *source)
+{
+    return fnmatch("*.@(so|py)", installed->fts_name, FNM_EXTMATCH) == 0 &&
+           access(source, F_OK) < 0;
+}
+
+/* An install leaves out some of a package's other files, such as its C sources. */
+static bool is_edited(const FTSENT *source, const char *installed)
+{
+    bool counts = fnmatch("*.py", source->fts_name, 0) == 0 ||
+                  (fnmatch("*.@(pyc|so)", source->fts_name, FNM_EXTMATCH) != 0 &&
+                   access(installed, F_OK) == 0);
+
+    return counts && !have_same_contents(source->fts_path, installed);
+}
+
+/* Whether `test` holds for a file of `root`, and the same path in `other`. */
+static bool has_file(char *root, const char *other, bool (*test)(const FTSENT *, const char *))
+{
+    FTS *walk =
+        fts_open((char *[]){ root, NULL }, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
     bool found = false;
 
     for (const FTSENT *file; walk && !found && (file = fts_read(walk));) {
-        owned(free) char *own = text_format("%s%s", source, file->fts_path + strlen(installed));
-        found = fnmatch("*.@(so|py)", file->fts_name, FNM_EXTMATCH) == 0 && access(own, F_OK) < 0;
+        owned(free) char *twin = text_format("%s%s", other, file->fts_path + strlen(root));
+        found = (file->fts_info == FTS_F || file->fts_info == FTS_SL) && test(file, twin);
     }
     if (walk)
         fts_close(walk);
     return found;
 }
 
-/* The name of a package in `directory` that would hide a built one of the image, or NULL. The
- * image's packages are on its PYTHONPATH, or beside a directory of its PATH. */
-static const char *find_unbuilt_package(const char *directory)
-{
-    glob_t places = { .gl_pathc = 0 }, packages = { .gl_pathc = 0 };
-    const char *found = NULL;
+struct comparison {
+    const char *built; /* the name of a package that would hide a built one of the image, or NULL */
+    const char *edited; /* that of a package or module whose copy in the image differs, or NULL */
+};
 
-    glob(text_format("%s/*/__init__.py", directory), 0, NULL, &packages);
-    if (!packages.gl_pathc)
-        return NULL;
+/* The image's packages are on its PYTHONPATH, or beside a directory of its PATH. */
+static struct comparison compare_with_image(const char *directory)
+{
+    glob_t places = { .gl_pathc = 0 }, sources = { .gl_pathc = 0 };
+    struct comparison result = { NULL, NULL };
+
+    if (glob(text_format("%s/*/__init__.py", directory), 0, NULL, &sources) != 0)
+        return result;
+    for (size_t i = 0; i < sources.gl_pathc; i++)
+        *strrchr(sources.gl_pathv[i], '/') = '\0';
+    glob(text_format("%s/*.py", directory), GLOB_APPEND, NULL, &sources);
     glob("/usr/{,local/}lib*/python3*/*-packages", GLOB_BRACE, NULL, &places);
     for (char *rest = text_copy(variable_text("PATH")), *bin; (bin = strsep(&rest, ":"));)
         glob(text_format("%s/../lib*/python3*/*-packages", bin), GLOB_APPEND, NULL, &places);
     for (char *rest = text_copy(variable_text("PYTHONPATH")), *each; (each = strsep(&rest, ":"));)
         glob(each, GLOB_APPEND, NULL, &places);
-    for (size_t i = 0; !found && i < packages.gl_pathc; i++) {
-        char *source = packages.gl_pathv[i];
-        *strrchr(source, '/') = '\0';
-        for (size_t j = 0; !found && j < places.gl_pathc; j++)
-            if (has_built_module(text_format("%s/%s", places.gl_pathv[j], basename(source)),
-                                 source))
-                found = text_copy(basename(source));
-    }
+    for (size_t i = 0; i < sources.gl_pathc; i++)
+        for (size_t j = 0; j < places.gl_pathc; j++) {
+            char *source = sources.gl_pathv[i];
+            owned(free) char *copy = text_format("%s/%s", places.gl_pathv[j], basename(source));
+            if (access(copy, F_OK) < 0)
+                continue;
+            if (!result.built && has_file(copy, source, is_built))
+                result.built = text_copy(basename(source));
+            if (!result.edited && has_file(source, copy, is_edited))
+                result.edited = text_copy(basename(source));
+        }
     globfree(&places);
-    globfree(&packages);
-    return found;
+    globfree(&sources);
+    return result;
 }
 
-/* The entries of `list` that hide no built package. Call this in the container. */
+/* `list` without the entries from which the image was built, and which lack its built modules. An
+ * entry with an edit stays, as in a plain run. Call this in the container. */
 static char *without_unbuilt(const Wafer__ImageHost *host, const char *list)
 {
     struct buffer kept = BUFFER_EMPTY;
@@ -174,16 +212,22 @@ static char *without_unbuilt(const Wafer__ImageHost *host, const char *list)
     for (char *rest = text_copy(list), *entry; *list && (entry = strsep(&rest, ":"));) {
         bool has_copy = host->original_dir && host->snapshot_dir && *entry == '/' &&
                         path_is_within(entry, host->original_dir);
-        const char *package = find_unbuilt_package(
+        struct comparison found = compare_with_image(
             has_copy ? text_format("%s%s", host->snapshot_dir, entry + strlen(host->original_dir))
                      : entry);
-        if (package)
+        if (found.built && found.edited)
+            CONTAINER_CALL(NULL, .warning = text_format(
+                                     "the image's package %s has modules that the one in %s lacks, "
+                                     "and the job imports the latter, because %s differs from the "
+                                     "image's copy; if an import fails, rebuild the image",
+                                     found.built, entry, found.edited));
+        else if (found.built)
             CONTAINER_CALL(NULL,
                            .warning = text_format(
                                "the image's package %s has modules that the project's lacks, "
                                "so PYTHONPATH omits %s; 'wafer run --env PYTHONPATH' keeps it",
-                               package, entry));
-        else
+                               found.built, entry));
+        if (!found.built || found.edited)
             buffer_format(&kept, "%s%s", kept.length ? ":" : "", entry);
     }
     return buffer_text(&kept);
