@@ -113,9 +113,15 @@ exit(1)' && id=$(last_job) && within 30 is_delivered "$id" FAILED FAILED &&
 ok "a program's own client may log other parameters in each attempt, and the job decides its status"
 run 0 run --env MLFLOW_TRACKING_URI=file:elsewhere sh -c 'echo "[$MLFLOW_TRACKING_URI$MLFLOW_RUN_ID]"' && out_has '[file:elsewhere]'
 ok 'a program that chooses another server keeps it'
+chooses() { # CALL SERVER: a module of the program makes the call, and its run is then on that server
+    echo "import mlflow; mlflow.$1" >tracking.py && echo 'import mlflow, tracking; mlflow.start_run(); print(mlflow.get_tracking_uri())' >fit.py &&
+        run 0 run --env MLFLOW_DISABLE_TELEMETRY "$mlflow_bin/python" -B fit.py && out_has "$2"
+}
+chooses 'set_experiment("my own")' "$mlflow_url" && chooses 'set_tracking_uri("sqlite:///own.db")' own.db
+ok 'a program whose code chooses an experiment or a server starts a run of its own'
 run 0 run printenv MLFLOW_EXPERIMENT_NAME && out_has waferd &&
     run 1 run -- "$mlflow_bin/python" -c "import mlflow
-mlflow.set_tracking_uri('$mlflow_url'); mlflow.set_experiment('my own'); mlflow.start_run()" && id=$(last_job) &&
+getattr(mlflow, 'set_experiment')('my own'); mlflow.start_run()" && id=$(last_job) &&
     run 0 explain "$id" && out_has "wafer rerun $id --set program.mlflow_run=false" &&
     run 0 rerun "$id" --set program.mlflow_run=false && ends 0 "$(last_job)"
 ok 'a program gets the experiment of its run, and explain says how to do without both'

@@ -68,7 +68,8 @@ struct start_facts {
     uint64_t resume_step;
     uint64_t takeover_step; /* the job's step at its latest move, or 0 */
     unsigned port;
-    bool has_resume_args; /* the command gets program.resume_args */
+    bool has_resume_args;    /* the command gets program.resume_args */
+    bool has_own_mlflow_run; /* so the program does not get the one of StartJob */
 };
 
 /* Whether the only rank runs as with `launch: plain`. A stored job has DISTRIBUTED_FAILED if an

@@ -16,6 +16,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/variable_use.h"
+#include "code/code_lines.h"
 #include "exec/environment/gpu_variables.h"
 #include "exec/files/restore/workdir.h"
 #include "exec/isolation/engines.h"
@@ -297,8 +298,20 @@ static bool is_given(const struct attempt *attempt, const struct strings *export
     return program_variable(attempt->spec->program, name) || environment_get(exported, name);
 }
 
-static void set_mlflow(const struct attempt *attempt, const struct strings *exported,
-                       struct strings *job)
+/* MLflow rejects MLFLOW_RUN_ID if that run is on another server or in another experiment. With
+ * MLFLOW_EXPERIMENT_NAME, the controller has created it in the experiment that the user names. */
+bool environment_code_chooses_mlflow_run(const struct attempt *attempt)
+{
+    bool names_experiment = program_variable(attempt->spec->program, "MLFLOW_EXPERIMENT_NAME");
+
+    return attempt->launch->start->mlflow_run &&
+           code_has_line(attempt->spec, ".", attempt->home,
+                         names_experiment ? "set_tracking_uri *[(]"
+                                          : "set_(tracking_uri|experiment) *[(]");
+}
+
+static void set_mlflow(const struct attempt *attempt, const struct start_facts *facts,
+                       const struct strings *exported, struct strings *job)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     /* A program without a route to the server would wait for it, and then fail. */
@@ -310,8 +323,10 @@ static void set_mlflow(const struct attempt *attempt, const struct strings *expo
     if (!start->mlflow_run || !start->mlflow_url || is_offline || is_other_loopback ||
         has_own_mlflow(attempt->spec->program, exported, start->mlflow_url))
         return;
-    set(job, "MLFLOW_RUN_ID=%s", start->mlflow_run);
     set(job, "MLFLOW_TRACKING_URI=%s", start->mlflow_url);
+    if (facts->has_own_mlflow_run)
+        return;
+    set(job, "MLFLOW_RUN_ID=%s", start->mlflow_run);
     if (start->mlflow_experiment && !is_given(attempt, exported, "MLFLOW_EXPERIMENT_NAME") &&
         !is_given(attempt, exported, "MLFLOW_EXPERIMENT_ID"))
         set(job, "MLFLOW_EXPERIMENT_NAME=%s", start->mlflow_experiment);
@@ -340,7 +355,7 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
         : attempt->inner_dir ? attempt->inner_dir
                              : environment_get(job, "WAFER_CKPT_DIR"));
     set(job, CONTROL_VARIABLE "=%s", attempt->launch->token);
-    set_mlflow(attempt, exported, job);
+    set_mlflow(attempt, facts, exported, job);
     if (start->has_array_index)
         set(job, "WAFER_ARRAY_INDEX=%" PRIu32, start->array_index);
     if (every && every->steps)

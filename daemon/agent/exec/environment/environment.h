@@ -35,5 +35,7 @@ char *environment_expand(const struct attempt *attempt, const char *text);
 char *environment_submitted(const struct attempt *attempt, const char *name);
 /* The value in the agent's Slurm step. NULL if it is unset, or outside a Slurm pool. */
 const char *environment_of_step(const struct attempt *attempt, const char *name);
+/* For start_facts.has_own_mlflow_run. This reads the code in the current directory. */
+bool environment_code_chooses_mlflow_run(const struct attempt *attempt);
 
 #endif

@@ -1,5 +1,7 @@
 #include "exec/prepare/prepare.h"
 
+#include "exec/environment/environment.h"
+
 enum step {
     CHECK,
     PATHS,
@@ -9,6 +11,7 @@ enum step {
     SECRETS,
     RESTORE,
     PARENTS_OF_SNAPSHOT,
+    MLFLOW,
     RESCUE,
     IMAGE,
     CONVERT,
@@ -69,6 +72,9 @@ static struct step_result run_step(struct preparation *self, struct diag *diag)
     case INPUTS: return prepare_inputs(&self->inputs, &self->fault, diag);
     case SECRETS: return prepare_secrets(self->attempt, &self->facts->secrets, diag);
     case RESTORE: return restore(self, diag);
+    case MLFLOW:
+        self->facts->has_own_mlflow_run = environment_code_chooses_mlflow_run(self->attempt);
+        return STEP_DONE;
     case RESCUE: return prepare_rescue(&self->rescue);
     case IMAGE: return prepare_image(&self->image, self->facts, diag);
     case CONVERT: return prepare_convert(&self->convert, self->facts, diag);

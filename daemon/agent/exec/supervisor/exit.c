@@ -106,7 +106,8 @@ void exit_on_failure(struct supervisor *self)
     bool saw_read_only = rank->streams[0].saw_read_only || rank->streams[1].saw_read_only;
     if (saw_read_only && image_of_job(self->attempt->spec, false))
         exit.hint = IMAGE_READ_ONLY_HINT;
-    if (rank->streams[1].saw_mlflow_run_error && self->attempt->launch->start->mlflow_run)
+    if (rank->streams[1].saw_mlflow_run_error && self->attempt->launch->start->mlflow_run &&
+        !self->facts.has_own_mlflow_run)
         exit.hint = "MLflow rejected a run, possibly the one that Waferd passed in MLFLOW_RUN_ID";
     trainer_describe_exit(self, &exit);
     note_exit(self, exit);
