@@ -215,6 +215,29 @@ class Loops(LoopCase):
         self.job = self.new_job()
         self.assertIn("cannot save model.hooks", self.attempt(hooked).warnings)
 
+    def test_a_loop_without_an_optimizer_does_not_repeat_its_input(self):
+        text = "rows = (n for n in range(6))\nfor n in waferd.resumable(range(6)):\n"
+        text += "    at(n); result = [result, next(rows)]"
+        self.attempt(text, {3: crash})
+        self.assertIn("cannot save rows, and would read that input again", self.attempt(text, status=1).hold)
+        self.assertEqual(self.attempt(text, variables=RELEASED).loaded, [3])
+
+    def test_an_iterator_that_the_loop_does_not_read_in_sequence_holds_nothing(self):
+        opens = "open('in', 'w').write('abcdef'); rows = open('in', 'rb')"
+        for setup, item in (
+            ("rows = iter('abcdef'); table = list(rows)", "table[n]"),
+            (opens, "rows.seek(n), rows.read(1)[0]"),
+            ("import sqlite3; rows = sqlite3.connect(':memory:').cursor()", "rows.execute('select 1') and next(rows)"),
+        ):
+            text = f"{setup}\nfor n in waferd.resumable(range(6)):\n    at(n); result = [result, {item}]"
+            self.assert_resumes(text, "^the loop cannot save rows|^$")
+
+    def test_a_finished_loop_needs_its_input_no_more(self):
+        text = "rows = (n for n in range(6))\nfor n in waferd.resumable(range(6)):\n"
+        text += "    result = [result, next(rows)]\nat(6)"
+        self.attempt(text, {6: crash})
+        self.assertEqual(self.attempt(text).loaded, [6])
+
     def test_an_equal_step_is_reported_only_if_nothing_speaks_against_it(self):
         late = "numbers = itertools.count()\n" + EPOCHS.replace("at(epoch); train()", "train(); at(epoch)")
         self.attempt(late, {3: crash})

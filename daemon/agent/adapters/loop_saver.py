@@ -74,8 +74,14 @@ class Saver(Writer):
         contents.update(self.identity, **fields, files=rows, copies_all=self.files.copies_all)
         contents["gone"] = self.files.plan_gone()
         contents["unsaved"] = list_names(self.unsaved, most=6)
+        contents["inputs"] = "" if is_at_end else list_names(filter(self.is_input, self.unsaved), most=6)
         contents["has_warning"] |= bool(facts.warned)
         return contents
+
+    def is_input(self, path: Path) -> bool:
+        """Whether a restart would read the items of this unsaved object again. A set-up may leave a spent iterator."""
+        level = self.levels[-1]
+        return path in level.started().positions and level.statement.reads_in_sequence(str(path[-1]))
 
     def report_contents(self, level: Level, found: Capture) -> None:
         if self.rank == 0 and not any(text.startswith("the loop saves") for text in said):

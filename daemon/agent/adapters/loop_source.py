@@ -17,6 +17,7 @@ BARS = "tqdm", "track"  # they yield the items as they are
 SCOPES = ast.Module, ast.FunctionDef, ast.AsyncFunctionDef
 INNER_SCOPES = *SCOPES, ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp
 DAY, TIME = r"(0[1-9]|1[012])[-_]?[0-3]\d", r"[012]\d[-_:]?[0-5]\d([-_:]?[0-5]\d)?"
+SEQUENTIAL_READS = {"next", "__next__", "islice", "zip", "read", "readline", "readlines", "fetchone", "fetchmany"}
 # A date with a time of day, or the seconds since 1970. A date alone may select the data.
 TIME_STAMP = re.compile(
     rf"(?<![\d.])((20)?\d\d[-_]?{DAY}[-_T /]{TIME}|20\d\d{DAY}{TIME}|{DAY}_{TIME}|1[7-9]\d{{8}})(?!\d)"
@@ -38,6 +39,10 @@ def called_name(node: Any) -> str:
 
 def mentions(node: Any, name: str) -> bool:
     return node is not None and any(isinstance(each, ast.Name) and each.id == name for each in ast.walk(node))
+
+
+def is_named(node: Any, name: str) -> bool:
+    return name in (getattr(node, "id", None), getattr(node, "attr", None))
 
 
 def reads(node: Any, name: str) -> bool:
@@ -126,13 +131,28 @@ class Statement:
             return True
         return not may_read_first(loop.body, name) and (always_assigns(loop.body, name) or not self.is_read_later(name))
 
-    def is_only_in_header(self, name: str) -> bool:
-        """Whether neither the loop's body nor another function of its file uses a variable or attribute `name`."""
+    def reachable_nodes(self) -> Iterator[Any]:
+        """Those of the loop's body, and of the other functions of its file."""
         loop: Any = self.loop
         functions = [each for each in self.nodes if isinstance(each, SCOPES) and loop not in ast.walk(each)]
-        nodes = (node for part in [*loop.body, *functions] for node in ast.walk(part))
-        loads = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Load))
-        return not any(name in (getattr(node, "id", None), getattr(node, "attr", None)) for node in loads)
+        return (node for part in [*loop.body, *functions] for node in ast.walk(part))
+
+    def is_only_in_header(self, name: str) -> bool:
+        """Whether none of those nodes uses a variable or attribute `name`."""
+        loads = (node for node in self.reachable_nodes() if isinstance(getattr(node, "ctx", None), ast.Load))
+        return not any(is_named(node, name) for node in loads)
+
+    def reads_in_sequence(self, name: str) -> bool:
+        """Whether those nodes take the next items of the iterator or file `name`, and never set its position."""
+        uses = set()
+        for node in self.reachable_nodes():
+            if isinstance(node, ast.Call) and any(is_named(each, name) for each in node.args):
+                uses.add(called_name(node))
+            elif isinstance(node, ast.Attribute) and is_named(node.value, name):
+                uses.add(node.attr)
+            elif isinstance(node, (ast.For, ast.comprehension)) and is_named(node.iter, name):
+                uses.add("next")
+        return bool(uses & SEQUENTIAL_READS) and not uses & {"seek", "execute"}
 
     def is_read_later(self, name: str) -> bool:
         loop: Any = self.loop

@@ -136,6 +136,8 @@ class Training:
         self.unchecked = path if self.resume.is_same_training else ""
         self.is_resumed, self.had_warning = True, newest.get("has_warning", False)
         self.unsaved = newest.get("unsaved", "")
+        if newest.get("inputs") and self.unchecked and self.ranks.rank == 0 and not self.saves.read_first_step(path):
+            require_consent_to_inexact(f"the loop cannot save {newest['inputs']}, and would read that input again")
         return ""
 
     def enter_inner(self, level: Level) -> None:
