@@ -99,7 +99,7 @@ int launch_request_resolve(const struct command *command, Wafer__JobSpec *spec)
     launcher_choose_mode(command, spec);
     if (!program->has_launch && has_launcher)
         launcher_choose_remaining_mode(program);
-    else if (!program->has_launch && is_asked)
+    else if (!program->has_launch && (is_asked || launcher_is_needed(program)))
         SET(program, launch, WAFER__PROGRAM__LAUNCH__per_rank);
     if (!program->has_launch)
         default_launch_set(program, launcher_has_several_ranks(spec));

@@ -1,8 +1,10 @@
 #include "cli/spec/launcher.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <regex.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,6 +27,68 @@ static bool mentions_rank(const Wafer__Program *program)
     for (size_t i = 0; i < program->n_command; i++)
         if (fnmatch("*$?({)?(LOCAL_)RANK*", program->command[i], FNM_EXTMATCH) == 0)
             return true;
+    return false;
+}
+
+/* The text of the shell script that a statement runs, as in `bash run.sh` or `./run`; or NULL. */
+static char *read_script(const struct statement *statement)
+{
+    const char *path = statement->words.items[statement->script ?: statement->program];
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+    struct stat status;
+
+    if (stat(path, &status) < 0 || !S_ISREG(status.st_mode) || status.st_size > SCRIPT_BYTES ||
+        files_read_path(AT_FDCWD, path, SCRIPT_BYTES, &bytes) < 0)
+        return NULL;
+    owned(free) char *text = buffer_text(&bytes);
+    owned(free) char *first_line = text_copy_length(text, strcspn(text, "\n"));
+    bool is_shell = command_word_is(path, "*.?(ba)sh") ||
+                    fnmatch("#!*[/ ]?(ba|da|z)sh?( *)", first_line, FNM_EXTMATCH) == 0;
+    return is_shell ? TAKE(text) : NULL;
+}
+
+/* Each @ of the extended regular expression `pattern` stands for `name`. */
+static bool has_match(const char *text, const char *pattern, const char *name)
+{
+    owned(buffer_done) struct buffer expression = BUFFER_EMPTY;
+    regex_t compiled;
+
+    for (; *pattern; pattern++)
+        buffer_append(&expression, *pattern == '@' ? name : pattern,
+                      *pattern == '@' ? strlen(name) : 1);
+    owned(free) char *whole = buffer_text(&expression);
+    int r = regcomp(&compiled, whole, REG_EXTENDED | REG_NOSUB | REG_NEWLINE);
+    assert(r == 0);
+    r = regexec(&compiled, text, 0, NULL, 0);
+    regfree(&compiled);
+    return r == 0;
+}
+
+/* A script that sets or tests a variable, or gives it a default, also works without it. */
+static bool needs_ranks(const char *text)
+{
+    static const char *const names[] = { "RANK", "LOCAL_RANK", "WORLD_SIZE", "MASTER_ADDR",
+                                         "MASTER_PORT" };
+
+    for (size_t i = 0; i < ELEMENTS(names); i++)
+        if (strstr(text, names[i]) && has_match(text, "^[^#]*[$][{]?@\\>", names[i]) &&
+            !has_match(text, "(^|[ \t;(])@(=| in )|[{]@:?[-=+]|-[nz] \"?[$][{]?@\\>", names[i]))
+            return true;
+    return false;
+}
+
+bool launcher_is_needed(const Wafer__Program *program)
+{
+    owned(command_line_done) struct command_line line;
+
+    command_line_parse(program, &line);
+    if (line.shell_text && needs_ranks(line.shell_text))
+        return true;
+    for (size_t i = 0; i < line.count; i++) {
+        owned(free) char *script = read_script(&line.statements[i]);
+        if (script && needs_ranks(script))
+            return true;
+    }
     return false;
 }
 
@@ -182,16 +246,11 @@ static bool warn_of_gpus(const struct command *command, const Wafer__JobSpec *sp
 static bool warn_of_script(const struct command *command, const Wafer__JobSpec *spec,
                            const struct statement *statement)
 {
-    const char *path = statement->words.items[statement->script ?: statement->program];
-    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+    owned(free) char *text = read_script(statement);
     Wafer__Program program = WAFER__PROGRAM__INIT;
-    struct stat status;
-    bool is_script =
-        command_word_is(path, "*.?(ba)sh") && stat(path, &status) == 0 && S_ISREG(status.st_mode);
 
-    if (!is_script || files_read_path(AT_FDCWD, path, SCRIPT_BYTES, &bytes) < 0)
+    if (!text)
         return false;
-    owned(free) char *text = buffer_text(&bytes);
     owned(command_line_done) struct command_line line;
     program.script = text;
     command_line_parse(&program, &line);

@@ -9,6 +9,9 @@
 bool launcher_has_several_ranks(const Wafer__JobSpec *spec);
 /* Whether the command is a known launcher, or has a launcher's option for the number of ranks. */
 bool launcher_is_in_command(const Wafer__Program *program);
+/* Whether the command's shell text, or a shell script that it runs, cannot work without RANK or
+ * another variable of torchrun. This reads the scripts. */
+bool launcher_is_needed(const Wafer__Program *program);
 /* For a program without program.launch: start a known launcher once on each host, and add the
  * variables that it needs to program.env. Say so if another command than Python will run several
  * times. */

@@ -133,6 +133,13 @@ END
 run 0 run --systems 2 bash -c true && err_has 'the shell runs 2 times' &&
     run 0 run --systems 2 sh -c 'echo $RANK' && ! err_has 'the shell runs' && run 0 run sh -c true && ! err_has 'the shell runs'
 ok 'a shell that will run several times is announced'
+rank_of() { printf '%s\n' '#!/bin/sh' "$1" 'printenv RANK || echo none' >ranked && chmod +x ranked && run 0 run -q ./ranked && tail -n 1 "$folder/out"; } # LINE
+same "$(rank_of '[ "$RANK" = 0 ] || exit 0')" 0 && same "$(rank_of 'MASTER_PORT=1; : "$MASTER_PORT ${WORLD_SIZE}"')" 0 && run 0 run -q sh -c 'echo $RANK' && same "$(cat "$folder/out")" 0
+ok 'a shell script that cannot work without its rank gets one'
+for line in ': "${RANK:-0}" "$RANK"' '[ -z "$RANK" ]' 'MASTER_PORT=29500; : "$MASTER_PORT"' '# uses $RANK' ': "$RANKS $LORA_RANK"'; do
+    same "$(rank_of "$line")" none
+    ok "a script with this line runs as in a shell: ${line#\# }"
+done
 run 1 run --launch per_rank sh -c 'echo $RANK; echo no process group >&2; exit 1' && out_has 0 && err_has 'try --launch plain' &&
     run 1 run --launch per_rank sh -c 'echo ModuleNotFoundError >&2; exit 1' && ! err_has 'try --launch' && run 1 run --launch plain false && ! err_has 'try --launch' &&
     run 1 run --launch per_rank sh -c 'echo step 1 loss 2; exit 1' && ! err_has 'try --launch'
