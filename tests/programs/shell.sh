@@ -80,6 +80,10 @@ batch() { sbatch -QW -o "$folder/out" --wrap "$1"; } # SCRIPT
 (unset TMPDIR && batch 'ls -A $TMPDIR && touch $TMPDIR/x && echo $TMPDIR') && made=$(cat "$folder/out") && [ "$made" != /tmp ] &&
     same "$(wc -l <"$folder/out")" 1 && within 30 test ! -e "$made"
 ok 'a script that uses $TMPDIR gets an empty one of its own, if its submitter has none'
+printf '%s\n' '#!/bin/sh' './inner.sh' >outer.sh && printf '%s\n' '#!/bin/sh' 'echo "${TMPDIR:?}"' >inner.sh && chmod +x outer.sh inner.sh &&
+    (unset TMPDIR && run 0 run -q ./outer.sh) && made=$(cat "$folder/out") && [ "$made" != /tmp ] && within 30 test ! -e "$made" &&
+    (unset TMPDIR && run 0 run -q sh -c 'echo ${TMPDIR:-/tmp}') && same "$(cat "$folder/out")" /tmp
+ok 'so does any other program whose code uses it, unless that code falls back to a path'
 where='touch $SLURM_TMPDIR/x && echo ${#SLURM_TMPDIR} $(stat -Lc %a $SLURM_TMPDIR) $(realpath $SLURM_TMPDIR) $SLURM_TMPDIR'
 (export TMPDIR=$own && batch "$where") && read -r length mode path link <"$folder/out" &&
     [ "$length" -le 39 ] && same "$mode ${path%/*/*}" "700 $own" && [ -z "$(ls -A "$own")" ] && [ ! -L "${link%/*}" ]

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "base/variable_use.h"
+#include "code/code_lines.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
 #include "exec/environment/temporary.h"
@@ -68,18 +68,20 @@ static bool has_disk_limit(const struct attempt *attempt)
     return attempt->settings.scratch.bytes || attempt->launch->start->has_quota_left_bytes;
 }
 
-/* Without a TMPDIR of its submitter, `cp -r $TMPDIR/. out` needs a cluster that makes one for each
+/* $TMPDIR in a shell, unless its default is a path, as in ${TMPDIR:-/tmp}; or the same in Python.
+ */
+#define USES_TMPDIR                                                                                \
+    "[$](TMPDIR([^_[:alnum:]]|$)|[{]TMPDIR([}%/?]|:[^-]|:?-[^/]))|environ[[].TMPDIR.[]]"
+
+/* Without a TMPDIR of its submitter, `cp -r $TMPDIR/. out` needs a host that makes one for each
  * job. With /tmp, it would copy or delete the files of other jobs. */
 static bool expects_own_temporary(const struct attempt *attempt)
 {
     const Wafer__Program *program = attempt->spec->program;
+    const char *code = program->snapshot && program->workdir ? program->workdir : ".";
 
-    if (!program->batch || !program->script || environment_of_step(attempt, "TMPDIR"))
-        return false;
-    for (const char *at = program->script; (at = strchr(at, '$')); at++)
-        if (variable_use_is(variable_use_at(at), "TMPDIR"))
-            return true;
-    return false;
+    return !environment_of_step(attempt, "TMPDIR") &&
+           code_has_line(attempt->spec, code, attempt->home, USES_TMPDIR);
 }
 
 /* The TMPDIR that the job would have under Slurm, or NULL if it gets its private directory. */
