@@ -119,6 +119,7 @@ libcli_a_SOURCES = \
   cli/options/slurm_time.c cli/options/slurm_time.h \
   cli/personal/cluster.c cli/personal/cluster.h \
   cli/personal/cluster_paths.c cli/personal/cluster_paths.h \
+  cli/personal/cluster_variables.c cli/personal/cluster_variables.h \
   cli/personal/controller.c cli/personal/controller.h \
   cli/personal/cpu_pool.c cli/personal/cpu_pool.h \
   cli/personal/device_pools.c cli/personal/device_pools.h \

@@ -65,7 +65,7 @@ cli/options import io cli/text model base
 cli/view    evaluation plan cli/options cli/text gpu model base
 cli/client  cli/view cli/options cli/text net model base
 cli/spec    code import plan archive io cli/client cli/view cli/options cli/text net gpu batch model base
-cli/personal batch policy io cli/client cli/view cli/options cli/text net gpu model base
+cli/personal batch code policy io cli/client cli/view cli/options cli/text net gpu model base
 cli/pilot   evaluation cli/spec cli/client cli/view cli/options cli/text model base
 cli/probe   cli/client cli/options cli/text gpu model base
 cli/cmd     code cli/pilot cli/probe cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net gpu model base

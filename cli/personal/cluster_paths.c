@@ -25,9 +25,8 @@
 #include "model/program_resources.h"
 #include "model/trainer/adapt.h"
 
-#define MISSING "waferd-missing="
-#define HOME    "waferd-home="
-enum { ANSWER_MS = 3000, HOME_MS = 30000, ANSWER_BYTES = 64 << 10 };
+#define HOME "waferd-home="
+enum { ANSWER_MS = 3000, PATIENT_MS = 30000, ANSWER_BYTES = 64 << 10 };
 /* How long an answer is reused. The user may create a missing path at once. */
 enum { PRESENT_S = 600, MISSING_S = 10, FAILED_S = 300 };
 enum { KEPT_S = 24 * 3600 }; /* a lock may be held for the whole of a long copy */
@@ -43,7 +42,7 @@ struct survey {
 static void add(struct survey *self, const char *what, const char *path, const char *remedy)
 {
     shell_quote(&self->script, "[ -e ", path);
-    buffer_format(&self->script, " ] || echo " MISSING "%zu.\n", self->warnings.count);
+    buffer_format(&self->script, " ] || echo " CLUSTER_MISSING "%zu.\n", self->warnings.count);
     strings_add(&self->warnings,
                 text_format("warning: pool %s lacks %s %s, so the job cannot start there; %s",
                             self->pool, what, path, remedy));
@@ -126,7 +125,8 @@ static char *recall(const char *path)
     if (files_read_path(AT_FDCWD, path, ANSWER_BYTES, &file) < 0)
         return NULL;
     owned(free) char *answer = buffer_text(&file);
-    return is_recent(path, strstr(answer, MISSING) ? MISSING_S : PRESENT_S) ? TAKE(answer) : NULL;
+    return is_recent(path, strstr(answer, CLUSTER_MISSING) ? MISSING_S : PRESENT_S) ? TAKE(answer)
+                                                                                    : NULL;
 }
 
 static void prune(const Wafer__Site *site)
@@ -170,6 +170,16 @@ static char *answer_of(const Wafer__Site *site, const char *name, const char *sc
     return answer;
 }
 
+char *cluster_paths_ask(const Wafer__Site *site, const char *pool, const char *script)
+{
+    owned(free) char *known = cluster_paths_file(site, pool, script);
+    char *answer = recall(known);
+
+    if (!answer && (answer = ask(remote_pool_named(site, pool), script, PATIENT_MS)))
+        remember(known, answer);
+    return answer;
+}
+
 static void warn_of_pool(const struct command *command, const Wafer__Site *site,
                          const Wafer__JobSpec *spec, struct survey survey)
 {
@@ -185,7 +195,7 @@ static void warn_of_pool(const struct command *command, const Wafer__Site *site,
         message_note(command, "the job's paths in pool %s were not tested: ssh did not answer",
                      survey.pool);
     for (size_t i = 0; answer && i < warnings.count; i++) {
-        owned(free) char *line = text_format(MISSING "%zu.", i);
+        owned(free) char *line = text_format(CLUSTER_MISSING "%zu.", i);
         if (strstr(answer, line))
             message_note(command, "%s", warnings.items[i]);
     }
@@ -278,7 +288,7 @@ void cluster_paths_expand_home(const struct command *command, Wafer__JobSpec *sp
     if (!remote_pool_named(site, pool))
         return;
     owned(free) char *known = cluster_paths_file(site, pool, script), *answer = recall(known);
-    if (!answer && (answer = ask(remote_pool_named(site, pool), script, HOME_MS)))
+    if (!answer && (answer = ask(remote_pool_named(site, pool), script, PATIENT_MS)))
         remember(known, answer);
     owned(free) char *home = answer ? ssh_value(answer, HOME) : NULL;
     if (!home) {

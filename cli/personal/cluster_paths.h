@@ -18,6 +18,11 @@ void cluster_paths_expand_home(const struct command *command, Wafer__JobSpec *sp
 void cluster_paths_warn(const struct command *command, struct connection *connection,
                         const Wafer__JobSpec *spec);
 
+/* The output of a script on the pool's login node, or NULL if it or ssh has failed. The caller
+ * frees it. An answer is reused only briefly if it has CLUSTER_MISSING. */
+#define CLUSTER_MISSING "waferd-missing="
+char *cluster_paths_ask(const Wafer__Site *site, const char *pool, const char *script);
+
 /* The name of a file in the state directory for this pool and subject. cluster_paths_warn() removes
  * such a file a day after its last change. The caller frees the name. */
 char *cluster_paths_file(const Wafer__Site *site, const char *pool, const char *subject);

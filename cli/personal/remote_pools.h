@@ -12,8 +12,4 @@ Wafer__Site *remote_pools_site(const struct command *command);
 /* NULL unless `name` is such a pool. Both arguments may be NULL. */
 const Wafer__SlurmPool *remote_pool_named(const Wafer__Site *site, const char *name);
 
-/* Let the controller send the new job's secrets and variables to those pools. If the job may run in
- * one, this returns a note that lists the variables that stay here. The caller frees it. */
-char *remote_pools_allow_settings(const struct command *command, Wafer__JobSpec *spec);
-
 #endif

@@ -23,6 +23,10 @@ check_PROGRAMS += tests/exec/test_training
 TESTS += tests/exec/test_training
 tests_exec_test_training_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/exec/test_code_reads
+TESTS += tests/exec/test_code_reads
+tests_exec_test_code_reads_LDADD = libcode.a $(SIM_LIBS) $(CHECK_LIBS)
+
 check_PROGRAMS += tests/exec/test_code_watch
 TESTS += tests/exec/test_code_watch
 tests_exec_test_code_watch_LDADD = libcode.a $(SIM_LIBS) $(CHECK_LIBS)

@@ -70,4 +70,4 @@ EXTRA_DIST += \
 
 # The import statements of a job's Python files.
 tests_fuzz_fuzz_imports_LDFLAGS = $(fuzz_link)
-tests_fuzz_fuzz_imports_LDADD = libcli.a $(BASE_LIBS)
+tests_fuzz_fuzz_imports_LDADD = libcli.a libcode.a libio.a $(MODEL_LIBS)

@@ -51,13 +51,31 @@ ok 'a script gets the variables and functions that setup leaves'
 
 settings='LR=3e-4 DATA=/data/set DB_PASS=hunter2 OTHER_TOKEN=kept-at-home HF_TOKEN=named-secret NAMED=/named/path'
 program settings.sh <<'END'
-echo "got ${LR-},${DATA-},${DB_PASS-},${OTHER_TOKEN-},${NAMED-},$(echo "$HF_TOKEN" | rev)."
+echo "got ${LR-},$(printenv DATA),${DB_PASS-},${OTHER_TOKEN-},${NAMED-},$(echo "$HF_TOKEN" | rev)."
 await ~/go
 END
 with "$settings" run 0 submit --snapshot --queue cluster --secret HF_TOKEN --export ALL,NAMED settings.sh && id=$(last_job) &&
     err_has 'not sent to pool cluster' && err_has ' DATA DB_PASS OTHER_TOKEN' && ! err_has NAMED &&
     within 60 logged "$id" 'got 3e-4,,,,/named/path,terces-deman\.' && ! is_on_cluster named-secret && touch "$far/go" && ends 0 "$id"
 ok 'named variables, secrets and plain settings reach the cluster, and no file there has a secret'
+
+cat >reads.py <<'END'
+import os
+print("got", os.environ.get("MODEL", "gpt2"), os.environ.get("SETS"), os.getenv("HF_TOKEN"), os.getenv("MPI_ROOT"))
+END
+reads() { with 'MODEL=meta-llama/Llama-3-8B SETS=/home/ada/sets HF_TOKEN=hf_x MPI_ROOT=/opt/mpi' run "$@" python3 reads.py; }
+id=$(last_job) &&
+    reads 65 run --snapshot --queue cluster &&
+    err_has 'the job reads MODEL, SETS, which pool cluster does not get' &&
+    reads 65 run --snapshot --gpus 1 --fallback cluster --env MODEL &&
+    err_has 'the job reads SETS, which' &&
+    same "$(last_job)" "$id" &&
+    reads 0 run --gpus 1 &&
+    foreign_up --set nodes=4 --setup "$setup; export SETS=/scratch/sets" &&
+    reads 0 run --snapshot --queue cluster --env MODEL &&
+    out_has 'got meta-llama/Llama-3-8B /scratch/sets None None'
+ok 'a job that reads a setting which stays at home is rejected, unless the cluster has its own value'
+rm reads.py
 
 id=$(with "$settings" start --hold --queue cluster --set program.workdir=/tmp sh -c 'echo "got ${LR-}."') &&
     wafer show --spec "$id" | grep -v WAFER_SENDS_SETTINGS >old.yaml && run 0 cancel "$id" && mv "$site" site.yaml &&

@@ -23,7 +23,7 @@
 #include "cli/options/personal.h"
 #include "cli/options/run.h"
 #include "cli/personal/cluster_paths.h"
-#include "cli/personal/remote_pools.h"
+#include "cli/personal/cluster_variables.h"
 #include "cli/personal/session.h"
 #include "cli/personal/slurm_start.h"
 #include "cli/spec/resources/batch_spec.h"
@@ -281,7 +281,9 @@ static int send_spec(const struct command *command, Wafer__JobSpec *spec, const 
     int exit = preflight_run(command, spec);
     if (!exit)
         exit = program_spec_store_secrets(command, spec);
-    owned(free) char *kept_variables = exit ? NULL : remote_pools_allow_settings(command, spec);
+    owned(free) char *kept_variables = NULL;
+    if (!exit)
+        exit = cluster_variables_check(command, spec, &kept_variables);
     if (!exit)
         exit = sync_prepare(&sync, command, spec);
     bool has_sync = sync_directory_of(spec);
