@@ -97,4 +97,39 @@ ok 'so is a job whose own snapshot has the older copy, until a release'
 rm -r out && trains first && run 0 run --after "$parent" true && run 0 run --snapshot --after "$parent" true
 ok 'without an older copy, a dependent job starts'
 
+cat >link.sh <<'END'
+#!/bin/sh
+echo "task $SLURM_ARRAY_TASK_ID"
+mkdir -p saves && echo "${1-}" >>saves/last.pt
+END
+printf '#!/bin/sh\necho $SLURM_ARRAY_TASK_ID >last.pt\n' >sweep.sh
+printf '#!/bin/sh\ndate >timing.txt\n' >bench.sh
+link() { submit --snapshot --queue wafer "$@"; }
+first=$(link link.sh) &&
+    id=$(link --dependency "afterany:$first" link.sh) &&
+    is_held "$id" &&
+    has_event "$id" "repeats job $first in its own snapshot, so it cannot continue from saves/last.pt" &&
+    run 0 release "$id" &&
+    ends 0 "$id"
+ok 'the next link of a chain of snapshot jobs is held, until a release'
+first=$(link --hold link.sh) &&
+    id=$(link --dependency singleton link.sh) &&
+    run 0 release "$first" &&
+    is_held "$id" &&
+    run 0 cancel "$id" &&
+    id=$(link --array 1-3%1 link.sh) &&
+    is_held "${id}_2" &&
+    is_held "${id}_3" &&
+    run 0 cancel --yes "$id"
+ok 'so are a singleton, and the tasks of a restart array'
+ends 0 "$(link --array 1-2%1 sweep.sh)" &&
+    ends 0 "$(link --dependency "afterany:$first" link.sh other)" &&
+    ends 0 "$(LR=2 link --dependency "afterany:$first" link.sh)" &&
+    first=$(link bench.sh) &&
+    ends 0 "$(link --dependency "afterany:$first" bench.sh)"
+ok 'a sweep that runs one job at a time is no chain, and neither is a repeated job without saves'
+first=$(link --output-dir "$folder/shared" link.sh) &&
+    ends 0 "$(link --output-dir "$folder/shared" --dependency "afterany:$first" link.sh)"
+ok 'a chain with an output directory outside its snapshots runs'
+
 finish

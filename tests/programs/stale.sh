@@ -35,6 +35,15 @@ holds "$(after python3 score.py)" && holds "$(MODEL=$PWD/out after sh score.sh)"
 ok 'a script, an argument, a variable, an output directory or a working directory can name it'
 ends 0 "$own" && has_event "$own" 'WARNING.*is outdated' && ends 0 "$based" && has_event "$based" 'WARNING.*is outdated'
 ok 'a job that gets the files by itself only has a warning'
+echo '{}' >out/metrics.json &&
+    echo 'scores: out/metrics.json' >scores.yaml &&
+    holds "$(after --init-from "$id" cat out/metrics.json)" &&
+    holds "$(after --init-from "$id" true --config scores.yaml)" &&
+    holds "$(after true --config scores.yaml)" &&
+    ends 0 "$(after --init-from "$id" true --default-model out/model.bin --output out)" &&
+    ends 0 "$(after --init-from "$id" --output-dir out/second true --output out/second)" &&
+    rm -r out/metrics.json out/second scores.yaml
+ok 'a base model replaces only the weights, and a settings file can name the directory'
 run 0 release "$released" && ends 0 "$released" && same "$(cat old)" early
 ok 'release accepts the old files'
 run 73 fetch "$id" && is "$fetching" .state HELD && run 0 fetch --overwrite "$id" && ends 0 "$fetching" && ends 0 "$late" &&

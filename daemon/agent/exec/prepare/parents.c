@@ -8,24 +8,29 @@
  *
  * The same test applies to the working directory of a job without an output directory.
  *
- * For a job that ran in a snapshot, see files/copy_outputs.h. */
+ * For a job that ran in a snapshot, see files/copy_outputs.h. With `must_exist`, this job is the
+ * next link of its chain; see services/pools/parents.c. */
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/variable_use.h"
+#include "code/code_reads.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
 #include "exec/files/copy_outputs.h"
 #include "exec/files/mark.h"
+#include "exec/files/saves/format.h"
 #include "exec/isolation/engines.h"
 #include "exec/prepare/steps.h"
 #include "io/mounts.h"
+#include "model/code_snapshot.h"
 #include "model/file_index.h"
 #include "model/job/fetching.h"
 #include "model/program_resources.h"
@@ -34,18 +39,22 @@
 /* Between the paths of one word, as in --data=a,b, and between the words of source code. */
 #define SEPARATORS " \t\r\n\"'`=:,;|&<>()[]"
 
-/* Whether the job seems to get the files by itself. This is a guess, so it only avoids a hold. */
+/* Whether the job seems to fetch the files itself. This is a guess, so it only avoids a hold. */
 static bool brings_files(const struct attempt *attempt)
 {
     owned(free) char *text = engines_read_program(attempt->spec->program);
+    Wafer__JobSpec without_base_model = *attempt->spec;
 
-    return spec_fetches_input(attempt->spec) || code_fetches(text);
+    without_base_model.resume = NULL;
+    return spec_fetches_input(&without_base_model) || code_fetches(text);
 }
 
 struct search {
     const struct attempt *attempt;
     char *directory, *workdir; /* without links */
     struct strings exported;
+    bool wants_input; /* only a path that passes is_input() counts */
+    bool is_in_settings;
 };
 
 /* Replace a variable at the start of a word, as in $PWD/out. The caller frees the result. */
@@ -73,6 +82,19 @@ static char *resolve_links(const char *path)
     return real ? text_format("%s%s", real, path + strlen(part)) : NULL;
 }
 
+/* A job with a base model gets its weights from that, and writes to its own output directory. */
+static bool is_input(const struct attempt *attempt, const char *path)
+{
+    owned(free) char *outputs = attempt->output_dir ? resolve_links(attempt->output_dir) : NULL;
+    struct format format = { .known_count = 0 };
+    bool is_weights = format_is_weights(&format, path);
+    struct stat status;
+
+    format_done(&format);
+    return !is_weights && !(outputs && path_is_within(path, outputs)) && stat(path, &status) == 0 &&
+           S_ISREG(status.st_mode);
+}
+
 static bool lies_within(const struct search *search, const char *word)
 {
     owned(free) char *given = expand_word(search, word);
@@ -80,7 +102,8 @@ static bool lies_within(const struct search *search, const char *word)
         *given == '/' ? text_copy(given) : text_format("%s/%s", search->workdir, given);
     owned(free) char *real = resolve_links(path);
 
-    return real && path_is_within(real, search->directory);
+    return real && path_is_within(real, search->directory) &&
+           (!search->wants_input || is_input(search->attempt, real));
 }
 
 /* In source code, a bare word may be the name of a variable, so it needs quotes, a slash or a $. */
@@ -115,16 +138,25 @@ static bool command_names_directory(const struct search *search)
     return false;
 }
 
-/* Whether the job states that it uses the directory: its command, scripts, variables, mounts,
- * output directory or working directory name it or a path within it. */
-static bool uses_directory(const struct attempt *attempt, const char *path)
+static void on_code_file(void *userdata, const char *path, const char *text)
+{
+    struct search *search = userdata;
+
+    if (fnmatch("*" SETTINGS_ENDING, path, FNM_EXTMATCH) == 0 && !search->is_in_settings)
+        search->is_in_settings = names_directory(search, text, true);
+}
+
+/* Whether the job states that it uses the directory: its command, scripts, settings files,
+ * variables, mounts, output directory or working directory name it or a path within it. */
+static bool uses_directory(const struct attempt *attempt, const char *path, bool wants_input)
 {
     const Wafer__Program *program = attempt->spec->program;
     owned(free) char *directory = resolve_links(path), *workdir = getcwd(NULL, 0);
     owned(free) char *code = engines_read_program(program);
-    struct search search = { attempt, directory, workdir, { NULL, 0 } };
+    struct search search = { attempt, directory, workdir, .wants_input = wants_input };
 
-    if (!directory || !workdir)
+    /* The files of a working directory are mostly the job's own code. */
+    if (!directory || !workdir || (wants_input && path_is_within(workdir, directory)))
         return false;
     exports_read(attempt, &search.exported, NULL);
     bool found = lies_within(&search, attempt->output_dir ?: ".") || lies_within(&search, ".") ||
@@ -135,8 +167,10 @@ static bool uses_directory(const struct attempt *attempt, const char *path)
         found = found || names_directory(&search, program->env[i]->value, false);
     for (size_t i = 0; i < program->n_mounts; i++)
         found = found || names_directory(&search, program->mounts[i], false);
+    if (!found)
+        code_each_text(attempt->spec, ".", on_code_file, &search);
     strings_done(&search.exported);
-    return found;
+    return found || search.is_in_settings;
 }
 
 static bool is_outdated_output(const char *path, const Wafer__ParentDirectory *parent)
@@ -189,6 +223,58 @@ static struct doubt judge_output(const struct attempt *attempt, const char *path
     };
 }
 
+/* The tasks of a sweep differ by their index. Those of a chain do not read it. */
+static bool reads_task_index(const struct attempt *attempt)
+{
+    char *names[] = { (char *)"SLURM_ARRAY_TASK_ID", (char *)"WAFER_ARRAY_INDEX" };
+    const struct strings indices = { names, attempt->spec->array ? ELEMENTS(names) : 0 };
+    owned(strings_done) struct strings read = code_variables_read(attempt->spec, ".", &indices);
+
+    return read.count > 0;
+}
+
+/* A save of the link before this one that the snapshot lacks or has in another version, or NULL. */
+static const char *find_missed_save(const Wafer__ChangedFiles *outputs)
+{
+    struct format format = { .known_count = 0 };
+    const char *missed = NULL;
+
+    for (size_t i = 0; !missed && i < outputs->n_files; i++) {
+        Wafer__ChangedFiles one = { .n_files = 1, .files = outputs->files + i };
+        const char *path = outputs->files[i]->path;
+        if (format_is_weights(&format, path) &&
+            (access(path, F_OK) < 0 || copy_outputs_find_older(&one, ".", false)))
+            missed = path;
+    }
+    format_done(&format);
+    return missed;
+}
+
+/* A link that finds no save trains from the beginning. An output directory outside the snapshot has
+ * the saves of all links. */
+static struct doubt judge_chain(const struct attempt *attempt, const Wafer__ParentDirectory *parent)
+{
+    owned(free) char *workdir = getcwd(NULL, 0);
+    owned(free) char *outputs = attempt->output_dir ? resolve_links(attempt->output_dir) : NULL;
+    bool shares_saves = workdir && outputs && !path_is_within(outputs, workdir);
+    const char *missed = shares_saves || attempt->launch->start->has_last_started_us
+                             ? NULL
+                             : find_missed_save(parent->changed);
+
+    if (!missed || reads_task_index(attempt))
+        return (struct doubt){};
+    return (struct doubt){
+        .is_in_copy = true,
+        .problem = text_format("the job repeats job %" PRIu64 " in its own snapshot, so it cannot "
+                               "continue from %s",
+                               parent->job, missed),
+        .remedy = text_format("run 'wafer fetch --overwrite %" PRIu64 "' and submit the chain "
+                              "without --snapshot, on a cluster with --sync DIR, or release this "
+                              "job to start without that save",
+                              parent->dependency),
+    };
+}
+
 /* A program notices a missing file by itself. A job that has run may have rewritten the file. */
 static struct doubt judge_snapshot(const struct attempt *attempt, const char *path,
                                    const Wafer__ParentDirectory *parent)
@@ -213,6 +299,16 @@ static struct doubt judge_snapshot(const struct attempt *attempt, const char *pa
     };
 }
 
+static struct doubt judge(const struct attempt *attempt, const char *path,
+                          const Wafer__ParentDirectory *parent)
+{
+    if (!parent->is_snapshot)
+        return judge_output(attempt, path, parent);
+    struct doubt doubt = parent->must_exist ? judge_chain(attempt, parent) : (struct doubt){};
+    bool is_of_own_array = attempt->spec->array && parent->job == attempt->launch->start->array_id;
+    return doubt.problem || is_of_own_array ? doubt : judge_snapshot(attempt, path, parent);
+}
+
 struct step_result prepare_parents(const struct attempt *attempt, struct job_log *job_log,
                                    uint64_t *ret_doubted, struct path_fault *fault,
                                    struct diag *diag)
@@ -223,12 +319,13 @@ struct step_result prepare_parents(const struct attempt *attempt, struct job_log
     for (size_t i = 0; i < start->n_parents && attempt->first_rank == 0; i++) {
         const Wafer__ParentDirectory *parent = start->parents[i];
         owned(free) char *path = scratch_expand_path(attempt, parent->path);
-        owned(doubt_done) struct doubt doubt = parent->is_snapshot
-                                                   ? judge_snapshot(attempt, path, parent)
-                                                   : judge_output(attempt, path, parent);
+        owned(doubt_done) struct doubt doubt = judge(attempt, path, parent);
         if (!doubt.problem || attempt_accepts_directory(attempt, parent->dependency))
             continue;
-        if (!brings_files(attempt) && (doubt.is_in_copy || uses_directory(attempt, path))) {
+        bool has_base_model = attempt->spec->resume && attempt->spec->resume->init_from;
+        bool needs_files =
+            doubt.is_in_copy ? !has_base_model : uses_directory(attempt, path, has_base_model);
+        if (needs_files && !brings_files(attempt)) {
             *ret_doubted = parent->dependency;
             if (doubt.is_in_copy)
                 fault->substitute = substitute_new(WAFER__SUBSTITUTE__KIND__SNAPSHOT);

@@ -1,10 +1,14 @@
 #include "services/pools/parents.h"
 
+#include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/memory.h"
 #include "core/core.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 #include "model/trainer/adapt.h"
 
 enum { PARENTS_MAX = 512, SNAPSHOT_OUTPUTS_MAX = 512, ANCESTORS_MAX = 8 };
@@ -13,6 +17,7 @@ struct search {
     Wafer__StartJob *start;
     const Wafer__JobState *own_state;         /* of the starting job */
     Wafer__JobSpec *own_spec;                 /* likewise, as it runs in its pool */
+    Wafer__JobSpec *submitted;                /* likewise, as it was submitted */
     const Wafer__DependencyState *dependency; /* of that job */
     Wafer__JobSpec *specs[2]; /* of the dependency, in its own pool and in its fallback pool */
     size_t output_count;      /* of the snapshots that `start` lists */
@@ -90,6 +95,38 @@ static void add_workdir(const struct search *search, const Wafer__JobState *stat
         search->own_state->submitted_us < state->ended_us ? INT64_MAX : state->ended_us);
 }
 
+/* What the user has chosen for a run. Slurm's variables also name the dependencies. */
+static char *describe_run(const Wafer__Program *program)
+{
+    struct buffer text = BUFFER_EMPTY;
+
+    buffer_format(&text, "%s\n%s\n%s\n", program->snapshot->digest ?: "", program->env_file ?: "",
+                  program->script ?: "");
+    for (size_t i = 0; i < program->n_command; i++)
+        buffer_format(&text, "%s\n", program->command[i]);
+    for (size_t i = 0; i < program->n_args; i++)
+        buffer_format(&text, "%s\n", program->args[i]);
+    for (size_t i = 0; i < program->n_env; i++) {
+        const Wafer__KeyValue *each = program->env[i];
+        if (strcmp(each->key, ENVIRONMENT_FILE_VARIABLE) == 0 ||
+            fnmatch("@(SLURM|WAFER)_*", each->key, FNM_EXTMATCH) != 0)
+            buffer_format(&text, "%s=%s\n", each->key, each->value);
+    }
+    return buffer_text(&text);
+}
+
+/* A job that waits for the same run is a link of a chain, and means to continue from its saves. */
+static bool is_next_link(const struct search *search)
+{
+    const Wafer__JobSpec *own = search->submitted;
+
+    if (!own->program->snapshot || (own->resume && own->resume->init_from))
+        return false;
+    owned(free) char *now = describe_run(own->program);
+    owned(free) char *before = describe_run(search->specs[0]->program);
+    return strcmp(now, before) == 0;
+}
+
 /* The names of another user's files are private. */
 static void add_snapshot(struct search *search, const Wafer__JobState *state)
 {
@@ -104,6 +141,8 @@ static void add_snapshot(struct search *search, const Wafer__JobState *state)
     Wafer__ParentDirectory *parent = add_directory(search, state, text_copy(path));
     parent->changed = MESSAGE_COPY(outputs);
     SET(parent, is_snapshot, true);
+    if (is_next_link(search))
+        SET(parent, must_exist, true);
     search->output_count += outputs->n_files;
 }
 
@@ -162,11 +201,31 @@ static void add_dependency(struct store *store, struct search *search,
     wafer__job_spec__free_unpacked(search->specs[1], NULL);
 }
 
+/* An array with %1 may be a chain too. Its first task counts, because later ones may be held. */
+static void add_first_task(struct store *store, struct search *search)
+{
+    const char *limit = strchr(search->submitted->array ?: "", '%');
+    Wafer__DependencyState first = WAFER__DEPENDENCY_STATE__INIT;
+    owned(store_job_done) struct store_job job = { .state = NULL };
+    struct diag diag;
+
+    first.job = search->own_state->array_id;
+    if (!limit || strtoul(limit + 1, NULL, 10) != 1 || !search->submitted->program->snapshot ||
+        first.job == search->own_state->id || store_history_job(store, first.job, &job, &diag) < 0)
+        return;
+    search->dependency = &first;
+    search->specs[0] = search->submitted;
+    add_snapshot(search, job.state);
+    search->dependency = NULL;
+}
+
 void parents_describe(struct store *store, Wafer__StartJob *start, const Wafer__JobState *state)
 {
-    Wafer__JobSpec *spec =
-        start->n_after ? wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data) : NULL;
-    struct search search = { .start = start, .own_state = state, .own_spec = spec };
+    bool may_have_parents = start->n_after || (state && state->has_array_id);
+    Wafer__JobSpec *submitted =
+        may_have_parents ? wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data) : NULL;
+    Wafer__JobSpec *spec = submitted ? MESSAGE_COPY(submitted) : NULL;
+    struct search search = { start, state, spec, .submitted = submitted };
     bool is_program = state && spec && spec->program;
 
     if (is_program)
@@ -182,5 +241,8 @@ void parents_describe(struct store *store, Wafer__StartJob *start, const Wafer__
             add_dependency(store, &search, &search.ancestors[next]);
         wafer__dependency_state__free_unpacked(dependency, NULL);
     }
+    if (is_program && state->has_array_id)
+        add_first_task(store, &search);
     wafer__job_spec__free_unpacked(spec, NULL);
+    wafer__job_spec__free_unpacked(submitted, NULL);
 }
