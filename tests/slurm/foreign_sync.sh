@@ -45,19 +45,23 @@ held_sync() { # VERB ARGUMENT...: submit and cancel a job, and keep the submissi
 }
 printf '#!/bin/bash\n# cat data/set\nsource .env\ncat code > data/set\n' >token.sh &&
     sh_here 'echo TOKEN=dummy >.env; echo .env >>.git/info/exclude' &&
-    held_sync submit token.sh &&
-    err_has 'warning: the job names .env, which' &&
+    set -- --queue cluster --gpus 1 --sync work/proj &&
+    run 66 submit "$@" token.sh &&
+    err_has 'the job names .env, which' &&
     err_has 'copy it to /u/grace/work/proj' &&
-    held_sync run -d bash token.sh --input=./data/set &&
+    is "$(last_job)" .state CANCELLED &&
+    run 66 run -d "$@" bash token.sh --input=./data/set &&
     err_has 'the job names data/set, .env, which' &&
-    held_sync run -d sh -c 'token="$(cat "${PWD}"/.env)"; cat data/$i.csv' &&
+    held_sync submit --after "afterok:$first" token.sh &&
+    err_has 'warning: the job names .env, which' &&
+    held_sync run -d --dotenv .env sh -c 'token="$(cat "${PWD}"/.env)"; cat data/$i.csv' &&
     err_has 'the job names .env, data, which' &&
     test ! -e "$there/.env" &&
     sh_there 'touch .env' &&
     sh_here 'ln -s lib alias' &&
     held_sync submit token.sh alias/module &&
     ! err_has 'the job names'
-ok 'each submission that names an omitted file warns until the cluster has it'
+ok 'a job that names an omitted file is rejected until the cluster has it, unless it may get it otherwise'
 rm -f alias .env token.sh "$there/alias" "$there/.env" "$there/token.sh"
 
 synced --array 0-1 sh -c 'mkdir -p out env/bin __pycache__; echo $WAFER_ARRAY_INDEX >out/$WAFER_ARRAY_INDEX; touch code env/pyvenv.cfg env/lib __pycache__/x' &&
@@ -85,6 +89,34 @@ ok 'a waiting job whose code a later sync has replaced is held until a release'
 sh_here 'rm -r sets && mkdir one two && echo x >one/file && echo x >two/file && ln -s one three' && copied &&
     sh_here 'rm -r two three && cp -r one three && ln -s one two' && copied && test -L "$there/two" && test ! -L "$there/three" && has "$there/three/file" x
 ok 'a link and a directory can take the place of each other'
+
+clone='mkdir pkg && echo "from pkg import old" >main.py && touch pkg/old.py unused.py'
+is_held_for_code() {
+    synced python3 main.py &&
+        within 60 has_event "$id" 'the code has changed since the job was submitted (pkg/old.py)' &&
+        run 0 cancel "$id"
+}
+sh_here "$clone" &&
+    sh_there "$clone" &&
+    copied &&
+    sh_there 'echo "print(2)" >pkg/old.py' &&
+    is_held_for_code &&
+    sh_there 'mv pkg ~/pkg && ln -s ~/pkg pkg' &&
+    is_held_for_code
+ok 'a job is held if its code has changed on the cluster, or lies behind a link there'
+
+sh_there 'rm pkg && mv ~/pkg .' &&
+    rm -r pkg unused.py &&
+    run 65 run -d --queue cluster --gpus 1 --sync work/proj python3 main.py &&
+    err_has 'code that is gone here: pkg/old.py' &&
+    ! err_has unused.py &&
+    is "$(last_job)" .state CANCELLED &&
+    sh_there 'rm -r pkg' &&
+    synced python3 main.py &&
+    err_has 'no sync has written: unused.py' &&
+    ends 1 "$id"
+ok 'a job is rejected if it would load a deleted module that the cluster keeps, but not for another file'
+rm main.py "$there/unused.py"
 
 follows_warning() { sh_there "cd && $(sed -n 's/.*run on the cluster: //p' "$folder/err")"; }
 clone="mkdir conf && cd conf && touch \"it's\" 1 2 3 4 5 6 data" && sh_here "$clone" && sh_there "$clone" && copied && rm "conf/it's" && copied &&

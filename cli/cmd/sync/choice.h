@@ -35,7 +35,8 @@ struct sync_file {
 
     /* The plan of upload.c. */
     enum sync_action action;
-    bool is_renamed; /* a move on the cluster takes the place of its removal or its copy */
+    bool is_left_source; /* it is deleted here, but a job may load it on the cluster */
+    bool is_renamed;     /* a move on the cluster takes the place of its removal or its copy */
     struct sync_file *next_twin; /* another removed file with the same name and version */
 };
 

@@ -19,7 +19,10 @@
 #include "cli/spec/code/omitted.h"
 #include "cli/spec/code/snapshot.h"
 #include "cli/view/jobs/job_text.h"
+#include "code/code_reads.h"
+#include "code/source_search.h"
 #include "io/files.h"
+#include "io/mounts.h"
 #include "io/python.h"
 #include "model/code_snapshot.h"
 #include "model/file_index.h"
@@ -266,13 +269,71 @@ static bool needs_left_file(const struct upload *self)
     return self->left.count > NAMES_SHOWN;
 }
 
+/* Returns whether the cluster keeps a source file that is gone here. */
+static bool choose_all(struct upload *self)
+{
+    struct sync_file *file;
+    bool leaves_source = false;
+
+    for (size_t cursor = 0; (file = map_next(&self->files, &cursor));) {
+        file->action = choose(self, file);
+        file->is_left_source =
+            file->action == SYNC_LEAVE && has_suffix(file->path, SOURCE_SUFFIXES);
+        leaves_source |= file->is_left_source;
+    }
+    return leaves_source;
+}
+
+/* Without "." and "..". The directory of a deleted file may be gone too. The caller frees it. */
+static char *canonical_path(const char *directory, const char *path)
+{
+    owned(free) char *joined = text_format("%s/%s", *path == '/' ? "" : directory, path);
+    owned(free) char *part = path_existing_part(joined), *real = realpath(part, NULL);
+
+    return real ? text_format("%s%s", real, joined + strlen(part)) : NULL;
+}
+
+struct code_check {
+    const struct upload *upload;
+    struct names left;
+};
+
+static void on_code_path(void *userdata, const char *path, const char *)
+{
+    struct code_check *check = userdata;
+    const struct upload *self = check->upload;
+    owned(free) char *absolute = canonical_path(self->source, path);
+    owned(free) char *root = realpath(self->source, NULL);
+
+    if (!absolute || !root || !path_is_within(absolute, root) || !absolute[strlen(root)])
+        return;
+    struct sync_file *file = map_get(&self->files, sync_key(absolute + strlen(root) + 1));
+    if (!file || !file->is_left_source)
+        return;
+    file->is_left_source = false; /* it is named once */
+    names_add(&check->left, file->path);
+}
+
+/* The agent holds a job whose code differs from the submitted stamps, but such a file has none. */
+static int check_left_code(const struct upload *self)
+{
+    struct code_check check = { .upload = self };
+
+    code_each_text(self->spec, self->source, on_code_path, &check);
+    owned(free) char *left = names_text(&check.left);
+    if (!*left)
+        return 0;
+    return message_fail(self->command, EXIT_DATA,
+                        "--sync: the job would run code that is gone here: %s" HINT
+                        "in %s, delete such a file, or copy it here to keep it",
+                        left, self->directory);
+}
+
 /* The script prepares the copy. If there is nothing to copy, it also runs `finish`. */
 static void plan(struct upload *self, uint64_t first, const char *finish)
 {
     struct sync_file *file;
 
-    for (size_t cursor = 0; (file = map_next(&self->files, &cursor));)
-        file->action = choose(self, file);
     plan_renames(self);
     for (size_t cursor = 0; (file = map_next(&self->files, &cursor));)
         plan_file(self, file);
@@ -400,10 +461,47 @@ static void report_omitted(const struct upload *self)
                      names, self->directory);
 }
 
-/* Warn of omitted files that the cluster lacks. For a job that starts there, only the paths that it
- * names count. For a job that starts locally all count, because it would miss them only after its
- * move, perhaps at night. The output directory moves with the job. */
-static void warn_of_missing(const struct upload *self, struct login_shell *shell, bool starts_there)
+static bool is_dotenv_of(const struct command *command, const struct stat *status)
+{
+    struct flag_values given = command_values(command, FLAG_DOTENV);
+    struct stat other;
+
+    for (size_t i = 0; i < given.count; i++)
+        if (stat(given.items[i], &other) == 0 && other.st_dev == status->st_dev &&
+            other.st_ino == status->st_ino)
+            return true;
+    return false;
+}
+
+/* A script may go on without a file, as after `source .env`, and give another result. A directory
+ * is often one that the job downloads to, and an earlier job may still write any path. */
+static int refuse_missing(const struct upload *self, const struct strings *missing)
+{
+    owned(strings_done) struct strings files = { NULL, 0 };
+    struct stat status;
+
+    for (size_t i = 0; i < missing->count && !self->spec->n_after; i++) {
+        const char *path = missing->items[i];
+        if (fstatat(self->root, path, &status, 0) == 0 && S_ISREG(status.st_mode) &&
+            !stays_here(self, path) && !records_have_fetch(&self->records, &status, path) &&
+            !is_dotenv_of(self->command, &status))
+            strings_add_all(&files, path, NULL);
+    }
+    owned(free) char *names = omitted_names(&files);
+    if (!names)
+        return 0;
+    return message_fail(
+        self->command, EXIT_NO_INPUT,
+        "the job names %s, which a sync leaves out and the cluster does not have" HINT
+        "copy it to %s, 'git add -f' it, pass its variables with --dotenv FILE, "
+        "or move it away if the job only writes it",
+        names, self->directory);
+}
+
+/* Look for omitted files that the cluster lacks. For a job that starts there, only the paths that
+ * it names count. For a job that starts locally all count, because it would miss them only after
+ * its move, perhaps at night. The output directory moves with the job. */
+static int check_missing(const struct upload *self, struct login_shell *shell, bool starts_there)
 {
     owned(strings_done) struct strings paths = list_omitted(self, !starts_there),
                                        missing = { NULL, 0 };
@@ -419,21 +517,22 @@ static void warn_of_missing(const struct upload *self, struct login_shell *shell
             shell_quote(&script, " ./", paths.items[i]);
     }
     if (!paths.count || !login_shell_run(shell, &script, &answer))
-        return;
+        return 0;
     fields_foreach (&answer, field)
         strings_add_all(&missing, field + 1, NULL);
-    owned(free) char *names = omitted_names(&missing);
+    int exit = starts_there ? refuse_missing(self, &missing) : 0;
+    owned(free) char *names = exit ? NULL : omitted_names(&missing);
     if (names && starts_there)
         message_note(self->command,
                      "warning: the job names %s, which a sync leaves out and the cluster does not "
-                     "have; if the job reads such a path, copy it to %s or create it there; to "
-                     "pass a file's variables instead, use --dotenv FILE",
+                     "have; if the job reads such a path, copy it to %s or create it there",
                      names, self->directory);
     else if (names)
         message_note(self->command,
                      "warning: a sync leaves out %s, which the cluster does not have; if the job "
                      "reads such a path, copy it to %s, or the job fails after its move",
                      names, self->directory);
+    return exit;
 }
 
 static int cannot_copy(const struct upload *self)
@@ -460,7 +559,11 @@ static int run(struct upload *self, struct connection *connection, struct login_
     if (!sync_survey_end(shell, &self->files))
         return cannot_copy(self);
     bool starts_there = strcmp(self->spec->program->workdir, self->directory) == 0;
-    warn_of_missing(self, shell, starts_there);
+    exit = choose_all(self) ? check_left_code(self) : 0;
+    if (!exit)
+        exit = check_missing(self, shell, starts_there);
+    if (exit)
+        return exit;
     owned(free) char *finish = text_format("w_finish %" PRIu64 " %zu", first, count);
     plan(self, first, finish);
     if (!login_shell_run(shell, &self->script, &answer))
