@@ -48,6 +48,8 @@ foreign_start 1 "$requeuing" &&
     foreign_up --native --partition main \
         --setup 'export SQUEUE_USERS=root SQUEUE_ACCOUNT=none SQUEUE_NAMES=none SQUEUE_PARTITION=urgent' &&
     crashed=$(script crashed 'queue -J next -d afterany:$SLURM_JOB_ID "$0"; ~/train 3; exit 1') &&
+    remote=$(script remote 'setsid -w sbatch --parsable --mem=100M -J next -d afterany:$SLURM_JOB_ID "$0" >submitted
+        ~/train 3; exit 1') &&
     tidied=$(script tidied 'tidy=$(queue -J tidy -d afterany:$SLURM_JOB_ID --wrap "echo tidy >>trace")
         queue -J mail -d afterok:$tidy --wrap "echo mail >>trace"; ~/train 3; exit 1') &&
     hopeful=$(script hopeful 'queue -d afterok:$SLURM_JOB_ID "$0"; ~/train 3; exit 1') &&
@@ -60,6 +62,12 @@ within 60 is "$crashed" .state FAILED &&
     within 60 has_trace crashed '1 2 3 4 5 6' &&
     has_run crashed 2
 ok 'a script that has submitted its successor is not retried after a crash'
+
+within 60 is "$remote" .state FAILED &&
+    has_event "$remote" "Slurm job $(submitted_by remote) is its successor" &&
+    within 60 has_trace remote '1 2 3 4 5 6' &&
+    has_run remote 2
+ok 'neither is one that has submitted it from another session, as through ssh'
 
 within 60 is "$tidied" .state SUCCEEDED &&
     within 60 has_trace tidied '1 2 3 4 5 6 tidy mail'

@@ -42,8 +42,16 @@ static const struct {
     { ON_LOGIN, "8|PD|50|110|(null)|train", "successor 8 jobs 8 awaited 8", 8 },
     /* Only the jobs of this run count. */
     { AT_EXIT, "JOBID|ST|ALLOC_SID|SUBMIT_TIME|DEPENDENCY|NAME\n7|R|50|150|(null)|train", "", 0 },
-    { AT_EXIT, "8|R|51|210|(null)|train\n9|R|50|99|(null)|train\n10|R|50|901|(null)|train", "", 0 },
+    { AT_EXIT, "8|R|51|199|(null)|train\n9|R|50|99|(null)|train\n10|R|50|901|(null)|train", "", 0 },
     { AT_EXIT, "8|PD|49|90|afterany:7(unfulfilled)|train", "successor 8 jobs 8", 8 },
+    /* A job of another session, as through ssh, counts if it repeats the script. */
+    { AT_EXIT, "8|PD|51|110|afterany:7(unfulfilled)|train", "successor 8 jobs 8", 0 },
+    { AT_EXIT, "20|PD|51|110|afterany:7(unfulfilled)|next", "successor 20 jobs 20", 0 },
+    { AT_EXIT, "8|R|51|210|(null)|train", "jobs 8 awaited 8", 0 },
+    { ON_LOGIN, "8|R|51|210|(null)|train", "jobs 8 awaited 8", 8 },
+    { ON_LOGIN, "8|R|51|110|(null)|train", "successor 8 jobs 8 awaited 8", 8 },
+    { AT_EXIT, "8|PD|51|210|afterany:7(unfulfilled)|eval\n30|R|51|210|(null)|eval", "", 0 },
+    { AT_EXIT, "20|PD|51|110|afterany:7(unfulfilled)|wafer-2-1.1", "", 0 },
     /* Any other job is awaited, unless it could run beside the script or can never run. */
     { AT_EXIT, "8|PD|50|200|(null)|a|b c", "jobs 8 awaited 8", 0 },
     { AT_EXIT, "8|CD|50|200|(null)|eval", "jobs 8", 0 },
@@ -65,7 +73,7 @@ static const struct {
     { ON_LOGIN_UNLISTED, "8|R|50|110|(null)|tidy", "jobs 8 awaited 8", 0 },
     { ON_LOGIN, "8|CD|50|110|(null)|tidy", "", 8 },
     /* An awaited job may only have submitted the next link. */
-    { IN_NEXT_RUN, "8|CD|50|210|(null)|launcher\n9|PD|60|220|(null)|train", "jobs 8 awaited 9", 8 },
+    { IN_NEXT_RUN, "8|CD|50|210|(null)|launcher\n9|PD|60|220|(null)|train", "jobs 8 9 awaited 9", 8 },
     { IN_NEXT_RUN, "9|R|60|150|(null)|train", "", 0 },
     /* clang-format on */
 };

@@ -10,6 +10,8 @@
 #include "base/strings.h"
 #include "model/message.h"
 
+#define OWN_PREFIX "wafer-" /* of the Slurm jobs that a controller submits */
+
 struct listed_job {
     uint64_t id; /* of its array, if it is a task */
     int64_t session, submitted_s;
@@ -130,6 +132,20 @@ static void append_id(uint64_t **ids, size_t *count, uint64_t id)
     (*ids)[(*count)++] = id;
 }
 
+/* Such a job may come from `ssh login sbatch` or `srun sbatch`, but also from the user. It counts
+ * only if it repeats the script, and follows either its Slurm job or its stop signal. */
+static bool may_be_remote_link(const Wafer__SubmittedJobs *submitted, const struct listed_job *job,
+                               bool is_behind, const struct successors_review *review)
+{
+    bool follows_signal =
+        submitted->signal_s > submitted->start_s && job->submitted_s >= submitted->signal_s;
+
+    if (begins_with(job->name, OWN_PREFIX) || !(is_behind || follows_signal))
+        return false;
+    return strcmp(job->name, submitted->name) == 0 ||
+           review->compare_script(job->id, submitted) == SCRIPT_IS_SAME;
+}
+
 static void review_job(Wafer__SubmittedJobs *submitted, const struct listed_job *job,
                        const struct successors_review *review, struct findings *findings)
 {
@@ -138,8 +154,12 @@ static void review_job(Wafer__SubmittedJobs *submitted, const struct listed_job 
     bool knows_dependencies = review->is_inside || submitted->is_listed;
     bool is_after_signal =
         job->submitted_s >= (knows_dependencies ? submitted->signal_s : submitted->start_s);
-    bool is_of_run = job->session == submitted->session && job->submitted_s >= submitted->start_s &&
-                     job->submitted_s <= submitted->until_s;
+    bool is_during_run =
+        job->submitted_s >= submitted->start_s && job->submitted_s <= submitted->until_s;
+    bool is_of_session = job->session == submitted->session;
+    bool is_of_run =
+        is_during_run &&
+        (is_of_session || may_be_remote_link(submitted, job, precondition.is_behind, review));
     bool was_counted = map_get(&findings->earlier, job->id) != NULL;
     bool has_same_name = strcmp(job->name, submitted->name) == 0;
     bool may_run_first = !job->has_completed && !(review->is_inside && precondition.is_behind);
@@ -161,7 +181,10 @@ static void review_job(Wafer__SubmittedJobs *submitted, const struct listed_job 
     map_put(&findings->seen, job->id, findings);
     if (match == SCRIPT_DIFFERS && !precondition.exists && !is_after_signal && !was_counted)
         return;
-    if (match == SCRIPT_IS_SAME && !submitted->successor && will_start(precondition, review))
+    /* The saves decide whether a job of another session continues this work, or has its own. */
+    bool is_linked = is_of_session || !is_of_run || precondition.is_behind;
+    if (match == SCRIPT_IS_SAME && is_linked && !submitted->successor &&
+        will_start(precondition, review))
         SET(submitted, successor, job->id);
     if (!submitted->n_jobs || submitted->jobs[submitted->n_jobs - 1] != job->id)
         append_id(&submitted->jobs, &submitted->n_jobs, job->id);
