@@ -117,12 +117,14 @@ run 0 up --host two &&
     second=$(last_job) &&
     on_two --output-dir /home/ada/linked sh -c 'echo far >~/real.pt; ln -s ~/real.pt ~/linked/model.pt' &&
     linked=$(last_job) &&
-    run 0 down --host two &&
+    run 64 down --host two &&
+    err_has 'add --yes to confirm' &&
+    run 0 down --host two --yes &&
     follow_advice "$linked" &&
     archived "$linked" model.pt far &&
     follow_advice "$second" &&
     archived "$second" model.pt weights
-ok 'without a terminal, it prints a command that copies the result after the removal'
+ok 'without a terminal, it needs --yes, and prints a command that copies the result after the removal'
 
 run 1 ckpt store "$second" &&
     err_has 'wafer up --host two' &&

@@ -177,13 +177,17 @@ static void on_interrupt(int number)
 static int confirm_left_files(const struct command *command, struct connection *connection,
                               const Wafer__SshHost *host)
 {
-    bool asks = targets_may_ask(command) && !command_has(command, FLAG_YES);
+    bool asks = !command_has(command, FLAG_YES);
     struct sigaction previous;
     size_t count = 0;
     int exit = left_files_warn(command, connection, host, asks, &count);
 
     if (exit || !count || !asks)
         return exit;
+    if (!targets_may_ask(command))
+        return message_fail(command, EXIT_USAGE,
+                            "this leaves these files on host %s" HINT "add --yes to confirm",
+                            host->name);
     /* Ctrl-C counts as no, so that the queues start again. `ckpt store` needs them. */
     sigaction(SIGINT, &(struct sigaction){ .sa_handler = on_interrupt }, &previous);
     bool agrees = targets_ask(command, "leaves these files on the host. Remove it");
