@@ -15,9 +15,29 @@ slurm_gpu_types=rtx,rtx,v100
 foreign_start 3 'PartitionName=gpu Nodes=n3' && foreign_up && runs_on n2 --gres=gpu:rtx:1 --exclude=n1,far7 --partition=main && is_quiet
 ok "a script's exclude list reaches Slurm"
 
-runs_on n3 --gres=gpu:v100:1 && is_quiet && runs_on 'n[12]' --gres=gpu:rtx:1 --partition=gpu &&
-    has_event "$id" "WARNING.*partition 'gpu' is ignored.*uses partition main"
-ok 'a GPU type reaches Slurm, and another partition gets a warning'
+runs_on n3 --gres=gpu:v100:1 && is_quiet && runs_on n3 --partition=gpu && is_quiet && runs_on n2 --nodelist=n2 && is_quiet
+ok 'a GPU type, another partition and a node list reach Slurm'
+
+printf '%s\n' '#!/bin/sh' '#SBATCH --partition=gpu' '#SBATCH --gres=gpu:1' '. ./helpers' '[ "$WAFER_POOL" = cluster ] || await never' 'echo "on $(hostname)."' >moves.sh &&
+    id=$(submit --snapshot --fallback cluster moves.sh) &&
+    within 60 runs "$id" &&
+    run 0 fallback "$id" &&
+    ends 0 "$id" &&
+    same "$(cluster_run squeue -h -t all -j "$(slurm_id "$id")" -o %P)" main
+ok "a partition that has chosen the workstation's queue does not choose the cluster's"
+
+cluster_run scontrol update NodeName='n[1-2]' AvailableFeatures=ib ActiveFeatures=ib &&
+    cluster_run scontrol update NodeName=n2 AvailableFeatures=ib,fast ActiveFeatures=ib,fast &&
+    cluster_run scontrol update NodeName=n3 AvailableFeatures=big ActiveFeatures=big &&
+    foreign_up --set 'sbatch_options=[--constraint=ib, "--nodelist=n2"]' &&
+    runs_on n2 '--constraint="fast|big"' &&
+    same "$(cluster_run squeue -h -t all -j "$(slurm_id "$id")" -o %f)" 'ib&(fast|big)' &&
+    sed -i '1a#SBATCH -w n1' job.sh &&
+    id=$(submit --snapshot --queue cluster job.sh) &&
+    within 60 has_event "$id" 'another --nodelist than the script' &&
+    run 0 cancel "$id" &&
+    foreign_up --set 'sbatch_options=[]'
+ok "Slurm gets the constraints of both the pool and the script, and a conflict refuses the job"
 
 script_runs 'sbatch job.sh; squeue; exit 0' && logged "$id" 'sbatch submitted no job' && logged "$id" 'squeue.*no controller' && ! logged "$id" 'wafer up\($\|[^ ]\| [^-]\)'
 ok "a job's commands do not advise starting a controller"

@@ -43,12 +43,12 @@ AccountingStorageEnforce = limits"' && call 0 w_partitions '' &&
         session 0 'SLURM_CLUSTERS=near && w_partitions far' && has calls 'sinfo --clusters=near,far -h -a -o %P|%l'
     ok "$shell: limits are listed only for the default cluster"
 
-    stand_in sbatch 'cat; echo " ${WAFERD_WARNINGS-none} $PWD"' && session 0 'w_submit "$1" late "" -N1 && w_submit b "" "" -N2' '%s\n' &&
-        has out "%s\\n late $HOME;b none $HOME" && has calls 'sbatch -N1;sbatch -N2'
-    ok "$shell: sbatch reads the script, and gets the warnings of only its job"
+    stand_in sbatch 'cat; echo " $PWD"' && session 0 'w_submit "$1" "" -N1 && w_submit b "" -N2' '%s\n' &&
+        has out "%s\\n $HOME;b $HOME" && has calls 'sbatch -N1;sbatch -N2'
+    ok "$shell: sbatch reads the script in the home directory"
 
-    call 0 w_submit a '' cleared/output && test -d cleared/output && rm -r cleared &&
-        session 0 'w_agent=gone && w_submit a "" cleared/output' && test ! -e cleared
+    call 0 w_submit a cleared/output && test -d cleared/output && rm -r cleared &&
+        session 0 'w_agent=gone && w_submit a cleared/output' && test ! -e cleared
     ok "$shell: a submission creates the output directory, unless the agent is missing"
 
     mkdir -p work/taken && call 0 w_log_file work 'logs/a b-%j.out' && has out 'logs/a b-%j.out' && test -d work/logs &&

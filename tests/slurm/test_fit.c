@@ -102,42 +102,69 @@ END_TEST
 
 static const char nodes[] = "nodes|main*|(null)|gpu:rtx:4(S:0,1),tmp:1T|n[1-3]\n"
                             "nodes|main*|(null)|gpu:v100:2|n[4-5]\n"
-                            "nodes|other|(null)|gpu:l40s:4|n6\n";
+                            "nodes|other|(null)|gpu:l40s:8(S:0,1),tmp:1T|n6\n"
+                            "nodes|cpu|(null)|(null)|n7\n";
 
 /* The pool has the gres gpu:rtx:4,nic:1 and the default partition. */
 static const struct {
     const char *wishes[WISHES], *option;
     uint32_t nodes, gpus;
-    const char *gres, *exclude, *warning;
+    const char *gres, *exclude, *refusal, *partition, *constraint;
 } choices[] = {
-    { { NULL }, NULL, 4, 1, "gpu:rtx:1,nic:1", NULL, NULL },
-    { { [WISH_GPU_TYPE] = "rtx" }, NULL, 3, 4, "gpu:rtx:4,nic:1", NULL, NULL },
-    { { [WISH_GPU_TYPE] = "v100" }, NULL, 2, 2, "gpu:v100:2,nic:1", NULL, NULL },
-    { { [WISH_GPU_TYPE] = "v100" }, NULL, 3, 1, "gpu:v100:1,nic:1", NULL, NULL },
-    { { [WISH_GPU_TYPE] = "l40s" }, NULL, 1, 1, "gpu:l40s:1,nic:1", NULL, NULL },
-    { { [WISH_GPU_TYPE] = "v100" }, "-Cfast", 1, 1, "gpu:rtx:1,nic:1", NULL, "sbatch_options" },
+    { { NULL }, NULL, 4, 1, .gres = "gpu:rtx:1,nic:1" },
+    { { [WISH_GPU_TYPE] = "rtx" }, NULL, 3, 4, .gres = "gpu:rtx:4,nic:1" },
+    { { [WISH_GPU_TYPE] = "v100" }, NULL, 2, 2, .gres = "gpu:v100:2,nic:1" },
+    { { [WISH_GPU_TYPE] = "v100" }, NULL, 3, 1, .gres = "gpu:v100:1,nic:1" },
+    { { [WISH_GPU_TYPE] = "l40s" }, NULL, 1, 1, .gres = "gpu:l40s:1,nic:1" },
+    { { [WISH_GPU_TYPE] = "v100" }, "-Cfast", 1, 1, .gres = "gpu:v100:1,nic:1" },
     { { [WISH_GPU_TYPE] = "v100" },
       "--gres=gpu:1",
       1,
       1,
-      "gpu:rtx:1,nic:1",
-      NULL,
-      "sbatch_options" },
-    { { [WISH_EXCLUDE] = "n2,far7" }, NULL, 1, 1, "gpu:rtx:1,nic:1", "n2", NULL },
-    { { [WISH_EXCLUDE] = "far7" }, NULL, 1, 1, "gpu:rtx:1,nic:1", NULL, NULL },
-    { { [WISH_EXCLUDE] = "n2" }, "--exclude=n1", 1, 1, "gpu:rtx:1,nic:1", "n1,n2", NULL },
-    { { [WISH_EXCLUDE] = "n2" }, "-x./bad", 1, 1, "gpu:rtx:1,nic:1", NULL, "exclude list 'n2'" },
+      .gres = "gpu:v100:1,nic:1",
+      .refusal = "--gres" },
+    { { [WISH_GPU_TYPE] = "v100" }, "--gres=gpu:v100:1", 1, 1, .gres = "gpu:v100:1,nic:1" },
+    { { [WISH_EXCLUDE] = "n2,far7" }, NULL, 1, 1, .gres = "gpu:rtx:1,nic:1", "n2" },
+    { { [WISH_EXCLUDE] = "far7" }, NULL, 1, 1, .gres = "gpu:rtx:1,nic:1" },
+    { { [WISH_EXCLUDE] = "n2" }, "--exclude=n1", 1, 1, .gres = "gpu:rtx:1,nic:1", "n1,n2" },
+    { { [WISH_EXCLUDE] = "n2" }, "-x./bad", 1, 1, .gres = "gpu:rtx:1,nic:1", "n2", "--exclude" },
     { { [WISH_GPU_TYPE] = "v100", [WISH_EXCLUDE] = "n4" },
       NULL,
       2,
       1,
-      "gpu:v100:1,nic:1",
-      "n4",
-      NULL },
-    { { [WISH_GPU_TYPE] = "v100" }, "-xn1", 1, 1, "gpu:v100:1,nic:1", NULL, NULL },
-    { { [WISH_PARTITION] = "other" }, NULL, 1, 1, "gpu:rtx:1,nic:1", NULL, "partition 'other'" },
-    { { [WISH_PARTITION] = "other,main" }, NULL, 1, 1, "gpu:rtx:1,nic:1", NULL, NULL },
-    { { [WISH_PARTITION] = "absent" }, NULL, 1, 1, "gpu:rtx:1,nic:1", NULL, NULL },
+      .gres = "gpu:v100:1,nic:1",
+      "n4" },
+    { { [WISH_GPU_TYPE] = "v100" }, "-xn1", 1, 1, .gres = "gpu:v100:1,nic:1" },
+    { { [WISH_NODELIST] = "n2" },
+      "-wn1",
+      1,
+      1,
+      .gres = "gpu:rtx:1,nic:1",
+      .refusal = "--nodelist" },
+    { { [WISH_CONSTRAINT] = "a|b" }, NULL, 1, 1, .gres = "gpu:rtx:1,nic:1", .constraint = "a|b" },
+    { { [WISH_CONSTRAINT] = "a|b" },
+      "-Cib",
+      1,
+      1,
+      .gres = "gpu:rtx:1,nic:1",
+      .constraint = "ib&(a|b)" },
+    { { [WISH_CONSTRAINT] = "[a|b]" },
+      "-Cib",
+      1,
+      1,
+      .gres = "gpu:rtx:1,nic:1",
+      .constraint = "ib&[a|b]" },
+    { { [WISH_PARTITION] = "other" }, NULL, 1, 1, .gres = "gpu:1", .partition = "other" },
+    { { [WISH_PARTITION] = "other" }, NULL, 1, 0, .gres = "gpu:8", .partition = "other" },
+    { { [WISH_PARTITION] = "cpu", [WISH_EXCLUDE] = "n7" },
+      NULL,
+      1,
+      0,
+      .gres = NULL,
+      "n7",
+      .partition = "cpu" },
+    { { [WISH_PARTITION] = "other,main" }, NULL, 1, 1, .gres = "gpu:rtx:1,nic:1" },
+    { { [WISH_PARTITION] = "absent" }, NULL, 1, 1, .gres = "gpu:rtx:1,nic:1" },
 };
 
 START_TEST(slurm_gets_the_wishes_that_the_pool_allows)
@@ -155,12 +182,14 @@ START_TEST(slurm_gets_the_wishes_that_the_pool_allows)
     for (size_t i = 0; i < WISHES; i++)
         batch.wishes[i] = text_copy(choices[_i].wishes[i]);
     fit_to_limits(&batch);
-    ck_assert_str_eq(batch.submission.gres, choices[_i].gres);
+    ck_assert_pstr_eq(batch.submission.gres, choices[_i].gres);
     ck_assert_pstr_eq(batch.submission.exclude, choices[_i].exclude);
-    if (choices[_i].warning)
-        ck_assert_ptr_nonnull(strstr(batch.submission.warnings ?: "", choices[_i].warning));
+    ck_assert_pstr_eq(batch.submission.partition, choices[_i].partition);
+    ck_assert_pstr_eq(batch.submission.constraint, choices[_i].constraint);
+    if (choices[_i].refusal)
+        ck_assert_ptr_nonnull(strstr(batch.refusal ?: "", choices[_i].refusal));
     else
-        ck_assert_pstr_eq(batch.submission.warnings, NULL);
+        ck_assert_pstr_eq(batch.refusal, NULL);
     slurm_batch_done(&batch);
 }
 END_TEST

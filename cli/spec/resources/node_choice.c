@@ -182,7 +182,8 @@ static void pass_to_slurm(const struct node_choice *choice, Wafer__Program *prog
 {
     const char *const wishes[WISHES] = { [WISH_GPU_TYPE] = choice->call->gpu_type,
                                          [WISH_EXCLUDE] = choice->absent,
-                                         [WISH_PARTITION] = choice->call->partitions };
+                                         [WISH_PARTITION] = choice->call->partitions,
+                                         [WISH_NODELIST] = choice->missing };
 
     for (size_t i = 0; program && i < WISHES; i++)
         if (wishes[i])
@@ -209,12 +210,13 @@ int node_choice_apply(const struct command *command, struct node_choice *choice,
 
     if (batch_spec_is_native(command, spec))
         return 0;
-    if (choice->missing && (exit = report_missing(command, choice)))
-        return exit;
     bool names_no_queue = !spec->queue;
     if (choice->systems && names_no_queue && (exit = set_default_queue(command, spec)))
         return exit;
     bool uses_sbatch = personal_pool_uses_sbatch(command, spec->queue);
+    bool is_for_slurm = uses_sbatch && !choice->required.count;
+    if (choice->missing && !is_for_slurm && (exit = report_missing(command, choice)))
+        return exit;
     if (uses_sbatch || (spec->fallback && personal_pool_uses_sbatch(command, spec->fallback->pool)))
         pass_to_slurm(choice, spec->program);
     if (!choice->systems)

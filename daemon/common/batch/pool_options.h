@@ -10,7 +10,7 @@
 #define SCRIPT_CONSTRAINT_VARIABLE "WAFER_SLURM_CONSTRAINT"
 
 /* What a script asks of its nodes, and the variables that carry that to a Slurm pool. */
-enum wish { WISH_CONSTRAINT, WISH_GPU_TYPE, WISH_EXCLUDE, WISH_PARTITION, WISHES };
+enum wish { WISH_CONSTRAINT, WISH_GPU_TYPE, WISH_EXCLUDE, WISH_PARTITION, WISH_NODELIST, WISHES };
 extern const char *const wish_variables[WISHES];
 
 enum pool_option {

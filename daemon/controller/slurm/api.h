@@ -32,9 +32,9 @@ struct script_paths {     /* see script_paths.h */
 
 struct slurm_submission {
     char *name, *user, *directory, *script;
-    char *account, *qos;               /* NULL: the default */
-    const char *constraint, *gpu_type; /* see nodes.h, as for the next two; NULL: none */
-    char *exclude, *warnings;
+    char *account, *qos;             /* NULL: the default */
+    const char *nodelist, *gpu_type; /* see nodes.h, as for the next two; NULL: none */
+    char *exclude, *constraint;
     char *dependency; /* to append to "singleton", such as ",afterok:7"; or NULL */
     /* Of a script that uses the real Slurm. They take precedence over the pool's. */
     struct strings options;

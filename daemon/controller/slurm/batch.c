@@ -158,6 +158,10 @@ static void submit(struct slurm_batch *batch)
     struct slurm_transport *transport = batch->transport;
 
     fit_once(batch);
+    if (batch->refusal) {
+        reject(batch, batch->refusal);
+        return;
+    }
     free(batch->submission.script);
     batch->submission.script = slurm_script(batch);
     batch->is_busy = true;
@@ -215,7 +219,7 @@ void slurm_batch_done(struct slurm_batch *batch)
     script_paths_done(&batch->submission.paths);
     free(batch->submission.partition);
     free(batch->submission.exclude);
-    free(batch->submission.warnings);
+    free(batch->submission.constraint);
     free(batch->submission.dependency);
     free(batch->submission.gres);
     for (size_t i = 0; i < WISHES; i++)

@@ -271,7 +271,6 @@ static void append_script_paths(const struct script_paths *paths, struct buffer 
 static void append_script_options(const struct slurm_submission *job, struct buffer *script)
 {
     append_script_paths(&job->paths, script);
-    shell_quote(script, " --partition=", job->partition);
     if (job->minutes)
         buffer_format(script, " --time=%" PRId64, job->minutes);
     for (size_t i = 0; i < job->options.count; i++)
@@ -287,8 +286,7 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
 
     owned(free) char *inbox = inbox_path(transport, &batch->agents);
     shell_quote(&script, "w_keep_id ", inbox);
-    shell_add_call(&script, " w_submit", job->script, job->warnings ?: "", job->directory ?: "",
-                   NULL);
+    shell_add_call(&script, " w_submit", job->script, job->directory ?: "", NULL);
     if (job->cpus)
         buffer_format(&script, " --cpus-per-task=%u", job->cpus);
     else if (job->least_cpus > 1)
@@ -297,7 +295,6 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
     shell_quote(&script, " --partition=", config->partition);
     shell_quote(&script, " --account=", job->account);
     shell_quote(&script, " --qos=", job->qos);
-    shell_quote(&script, " --constraint=", job->constraint);
     shell_quote(&script, " --gres=", job->gres);
     if (job->memory_mib)
         buffer_format(&script, " --mem=%" PRId64 "M", job->memory_mib);
@@ -305,12 +302,15 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
         buffer_format(&script, " --time=%" PRId64, job->minutes);
     for (size_t i = 0; i < config->n_sbatch_options; i++)
         shell_quote(&script, " ", config->sbatch_options[i]);
+    shell_quote(&script, " --partition=", job->partition);
     if (batch->agents.plan.may_be_requeued)
         buffer_append_text(&script, " --requeue --open-mode=append");
     if (batch->agents.plan.has_real_slurm)
         append_script_options(job, &script);
     else
         buffer_format(&script, " --nodes=%u --ntasks=%u", job->nodes, job->nodes);
+    shell_quote(&script, " --constraint=", job->constraint);
+    shell_quote(&script, " --nodelist=", job->nodelist);
     shell_quote(&script, " --exclude=", job->exclude);
     shell_quote(&script, " --job-name=", job->name);
     buffer_format(&script, " --parsable%s --dependency=singleton",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "batch/gres.h"
@@ -51,11 +52,24 @@ static int64_t partition_minutes(const struct slurm_batch *batch)
     return own ? listing_max_minutes(batch->transport->limits, own) : batch->transport->max_minutes;
 }
 
+/* The pool's `gres` describes the nodes of its own partition. In another, a job gets the GPUs that
+ * it has asked for, or else as many as the nodes have. */
+static char *gres_of_node(const struct slurm_batch *batch)
+{
+    const char *partition = batch->submission.partition;
+
+    if (!partition || batch->agents.plan.has_real_slurm)
+        return text_copy(batch->transport->config->gres);
+    uint32_t gpus = batch->asked.gpus ?: slurm_least_gpus(batch->transport->limits, partition);
+    return gpus ? text_format("gpu:%u", gpus) : NULL;
+}
+
 static void set_gpus(struct slurm_batch *batch, uint32_t gpus)
 {
+    owned(free) char *all = gres_of_node(batch);
+
     free(batch->submission.gres);
-    batch->submission.gres =
-        slurm_gres_limit(batch->transport->config->gres, gpus, batch->submission.gpu_type);
+    batch->submission.gres = slurm_gres_limit(all, gpus, batch->submission.gpu_type);
 }
 
 /* A job keeps the GPUs that it asked for, and one for each rank. */

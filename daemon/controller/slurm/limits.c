@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/hostlist.h"
 #include "base/memory.h"
+#include "batch/gres.h"
 #include "slurm/listing.h"
 
 /* Each line of w_limits in login.sh is a row with these columns. */
@@ -179,6 +180,33 @@ struct strings slurm_nodes_of(const char *text, const char *partitions)
     }
     free(table.rows);
     return names;
+}
+
+/* sinfo adds the sockets, as in "gpu:a100:4(S:0,1),tmp:1T". */
+static uint32_t gpus_of(const struct row *row)
+{
+    owned(buffer_done) struct buffer plain = BUFFER_EMPTY;
+
+    for (const char *at = cell(row, NODES_GRES); *at; at += *at == ')') {
+        size_t length = strcspn(at, "(");
+        buffer_format(&plain, "%.*s", (int)length, at);
+        at = strchrnul(at + length, ')');
+    }
+    owned(free) char *gres = buffer_text(&plain);
+    return slurm_gres_gpus(gres);
+}
+
+uint32_t slurm_least_gpus(const char *text, const char *partitions)
+{
+    owned(free) char *copy = text_copy(text);
+    const struct table table = split(copy);
+    int64_t least = 0;
+
+    for (size_t i = 0; i < table.count; i++)
+        if (has_nodes_of(&table.rows[i], partitions))
+            least = slurm_shorter(least, gpus_of(&table.rows[i]));
+    free(table.rows);
+    return (uint32_t)least;
 }
 
 bool slurm_is_other_partition(const char *text, const char *partitions, const char *wanted)

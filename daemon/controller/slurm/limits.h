@@ -16,6 +16,8 @@ struct slurm_limits slurm_limits_of(const char *text, const char *partition,
                                     const struct slurm_submission *job);
 
 struct strings slurm_nodes_of(const char *text, const char *partitions);
+/* The GPUs of the smallest of those nodes that have any, or 0. */
+uint32_t slurm_least_gpus(const char *text, const char *partitions);
 /* Whether the cluster has a partition of the list `wanted`, and `partitions` has none of them. */
 bool slurm_is_other_partition(const char *text, const char *partitions, const char *wanted);
 

@@ -82,13 +82,12 @@ w_log_file() (
         printf %s "$2" || printf /dev/null
 ) 2>/dev/null
 
-# w_submit SCRIPT WARNINGS OUTPUT_DIR OPTION...: run sbatch. The agent adds the warnings to the job.
+# w_submit SCRIPT OUTPUT_DIR OPTION...: run sbatch.
 w_submit() (
     w_script=$1
-    [ -z "$2" ] || export WAFERD_WARNINGS="$2"
     # Users clear their caches. If the agent is gone too, a job without an output file is submitted again.
-    [ -z "$3" ] || { cd && w_has_agent && mkdir -p -- "$3"; } 2>/dev/null
-    shift 3
+    [ -z "$2" ] || { cd && w_has_agent && mkdir -p -- "$2"; } 2>/dev/null
+    shift 2
     # printf is built into the shell, so the key in the script is not in the arguments of any process.
     cd && printf %s "$w_script" | sbatch "$@"
 )

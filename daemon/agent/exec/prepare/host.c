@@ -112,13 +112,9 @@ static void make_temporary(struct attempt *attempt, struct job_log *job_log)
                      submitted, strerror(error), attempt->temporary_dir);
 }
 
-/* See nodes.h and script.c in controller/slurm. */
+/* See script.c in controller/slurm. */
 static void warn_for_slurm_pool(const struct attempt *attempt, struct job_log *job_log)
 {
-    owned(free) char *lines = text_copy(environment_of_step(attempt, "WAFERD_WARNINGS"));
-
-    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) && *line;)
-        job_log_warn(job_log, "%s", line);
     if (attempt->spec->program->batch && environment_of_step(attempt, "WAFERD_ID_IS_SHARED"))
         job_log_warn(job_log, "another controller on this cluster account may have had a job with "
                               "this ID, so files that are named after SLURM_JOB_ID may be that "

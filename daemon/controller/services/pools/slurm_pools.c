@@ -22,6 +22,7 @@
 #include "services/pools/inbox_copy.h"
 #include "services/pools/slurm_slots.h"
 #include "slurm/inbox.h"
+#include "slurm/listing.h"
 #include "slurm/outbox.h"
 #include "slurm/script_paths.h"
 #include "ssh/login.h"
@@ -95,12 +96,21 @@ static void request_as_script(struct slurm_batch *batch, const struct slurm_pool
     batch->is_warned_by_slurm = batch_has_warning(attempt->spec);
 }
 
+/* A partition that has chosen the job's queue, as the workstation's `gpu` may, is not Slurm's. */
+static bool has_chosen_queue(const Wafer__JobSpec *spec, const char *partitions)
+{
+    return spec && spec->queue && partitions &&
+           slurm_uses_partition(partitions, spec->queue, false);
+}
+
 static void request_as_pool(struct slurm_batch *batch, const struct slurm_pool *pool,
                             const struct hosted_attempt *attempt)
 {
     request_resources(&batch->submission, pool->config->slurm, attempt);
     for (size_t i = 0; attempt->program && i < WISHES; i++)
         batch->wishes[i] = text_copy(program_variable(attempt->program, wish_variables[i]));
+    if (has_chosen_queue(attempt->spec, batch->wishes[WISH_PARTITION]))
+        free(TAKE(batch->wishes[WISH_PARTITION]));
     batch->wanted_minutes =
         attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
     if (batch->agents.plan.is_native && !attempt->gpus && attempt->spec)
