@@ -19,7 +19,7 @@
 #include "cli/spec/code/omitted.h"
 #include "cli/spec/code/snapshot.h"
 #include "cli/view/jobs/job_text.h"
-#include "code/code_reads.h"
+#include "code/code_texts.h"
 #include "code/source_search.h"
 #include "io/files.h"
 #include "io/mounts.h"
@@ -319,7 +319,7 @@ static int check_left_code(const struct upload *self)
 {
     struct code_check check = { .upload = self };
 
-    code_each_text(self->spec, self->source, on_code_path, &check);
+    code_each_text(self->spec, self->source, NULL, on_code_path, &check);
     owned(free) char *left = names_text(&check.left);
     if (!*left)
         return 0;

@@ -1,20 +1,15 @@
 #include "code/code_reads.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
 
-#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/variable_use.h"
 #include "code/code_search.h"
-#include "io/files.h"
-#include "model/program_resources.h"
+#include "code/code_texts.h"
 
-enum { FILE_BYTES = 1 << 20, FILES_MAX = 2000, ENTRIES_MAX = 10000 };
 enum { CALL_BYTES = 48 }; /* from "env" to the name in os.environ.get(, which may end its line */
 
 /* ---- one text ---- */
@@ -86,58 +81,6 @@ enum variable_role variable_role_in(const char *text, bool is_shell, const char 
     return VARIABLE_UNUSED;
 }
 
-/* ---- the files ---- */
-
-struct walk {
-    const Wafer__Program *program;
-    int directory;
-    size_t count;
-    code_text_fn *each;
-    void *userdata;
-};
-
-static int on_file(void *userdata, const char *path, char **ret_text)
-{
-    struct walk *walk = userdata;
-    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
-
-    if (walk->count++ == FILES_MAX)
-        return -E2BIG;
-    if (files_read_path(walk->directory, path, FILE_BYTES, &bytes) == 0)
-        *ret_text = buffer_text(&bytes);
-    walk->each(walk->userdata, path, *ret_text);
-    return 0;
-}
-
-static void on_absent(void *userdata, const char *path)
-{
-    const struct walk *walk = userdata;
-
-    walk->each(walk->userdata, path, NULL);
-}
-
-static const char *variable(void *userdata, const char *name)
-{
-    const struct walk *walk = userdata;
-
-    return program_variable(walk->program, name);
-}
-
-void code_each_text(const Wafer__JobSpec *spec, const char *directory, code_text_fn *each,
-                    void *userdata)
-{
-    static const struct code_search_ops ops = { .on_file = on_file,
-                                                .variable = variable,
-                                                .on_absent = on_absent };
-    owned(fd_close) int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    struct walk walk = { spec->program, root, .each = each, .userdata = userdata };
-
-    if (root >= 0)
-        code_search(&(struct code_query){ spec, root, .skips_comments = true,
-                                          .finds_variable_files = true, .entries_max = ENTRIES_MAX,
-                                          .ops = &ops, .userdata = &walk });
-}
-
 /* ---- a job ---- */
 
 struct roles {
@@ -179,7 +122,7 @@ struct strings code_variables_read(const Wafer__JobSpec *spec, const char *direc
     for (size_t i = 0; i < program->n_env; i++)
         note_roles(&roles, NULL, program->env[i]->value);
     if (names->count)
-        code_each_text(spec, directory, note_roles, &roles);
+        code_each_text(spec, directory, NULL, note_roles, &roles);
     for (size_t i = 0; i < names->count; i++)
         if (items[i] == VARIABLE_IS_READ)
             strings_add_all(&read, names->items[i], NULL);

@@ -16,7 +16,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/variable_use.h"
-#include "code/code_lines.h"
+#include "code/code_texts.h"
 #include "exec/environment/gpu_variables.h"
 #include "exec/files/restore/workdir.h"
 #include "exec/isolation/engines.h"

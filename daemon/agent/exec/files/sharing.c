@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "code/code_lines.h"
+#include "code/code_texts.h"
 #include "exec/files/restore/restore.h"
 #include "exec/files/restore/workdir.h"
 #include "exec/files/saves/candidates.h"

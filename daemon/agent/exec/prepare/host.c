@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "code/code_lines.h"
+#include "code/code_texts.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
 #include "exec/environment/temporary.h"

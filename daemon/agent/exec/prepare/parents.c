@@ -22,6 +22,7 @@
 #include "base/memory.h"
 #include "base/variable_use.h"
 #include "code/code_reads.h"
+#include "code/code_texts.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
 #include "exec/files/copy_outputs.h"
@@ -168,7 +169,7 @@ static bool uses_directory(const struct attempt *attempt, const char *path, bool
     for (size_t i = 0; i < program->n_mounts; i++)
         found = found || names_directory(&search, program->mounts[i], false);
     if (!found)
-        code_each_text(attempt->spec, ".", on_code_file, &search);
+        code_each_text(attempt->spec, ".", attempt->home, on_code_file, &search);
     strings_done(&search.exported);
     return found || search.is_in_settings;
 }
