@@ -19,7 +19,7 @@
 #include "model/trainer/command_line.h"
 #include "model/trainer/fallback_size.h"
 
-enum { SCRIPT_BYTES = 1 << 16 };
+enum { SCRIPT_BYTES = 1 << 16, SCRIPTS_MAX = 32 };
 
 /* Such a command is written for one process per rank. */
 static bool mentions_rank(const Wafer__Program *program)
@@ -30,10 +30,19 @@ static bool mentions_rank(const Wafer__Program *program)
     return false;
 }
 
-/* The text of the shell script that a statement runs, as in `bash run.sh` or `./run`; or NULL. */
+/* The word of a statement that may be a shell script, as in `bash run` or `exec ./run`. */
+static const char *script_word(const struct statement *statement)
+{
+    for (char *const *word = statement->words.items; !statement->has_program && *word; word++)
+        if (strncmp(*word, "./", 2) == 0 || command_word_is(*word, "*.?(ba)sh"))
+            return *word;
+    return statement->words.items[statement->script ?: statement->program];
+}
+
+/* The text of the shell script that a statement runs, or NULL. */
 static char *read_script(const struct statement *statement)
 {
-    const char *path = statement->words.items[statement->script ?: statement->program];
+    const char *path = script_word(statement);
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
     struct stat status;
 
@@ -77,19 +86,33 @@ static bool needs_ranks(const char *text)
     return false;
 }
 
-bool launcher_is_needed(const Wafer__Program *program)
+/* Append the program's shell text, and that of the shell scripts that it runs in turn. */
+static void append_shell_texts(const Wafer__Program *program, unsigned *scripts_left,
+                               struct buffer *texts)
 {
     owned(command_line_done) struct command_line line;
 
     command_line_parse(program, &line);
-    if (line.shell_text && needs_ranks(line.shell_text))
-        return true;
-    for (size_t i = 0; i < line.count; i++) {
-        owned(free) char *script = read_script(&line.statements[i]);
-        if (script && needs_ranks(script))
-            return true;
+    buffer_format(texts, "%s\n", line.shell_text ?: "");
+    for (size_t i = 0; i < line.count && *scripts_left; i++) {
+        owned(free) char *text = read_script(&line.statements[i]);
+        Wafer__Program script = WAFER__PROGRAM__INIT;
+        if (!text)
+            continue;
+        script.script = text;
+        --*scripts_left;
+        append_shell_texts(&script, scripts_left, texts);
     }
-    return false;
+}
+
+bool launcher_is_needed(const Wafer__Program *program)
+{
+    owned(buffer_done) struct buffer texts = BUFFER_EMPTY;
+    unsigned scripts_left = SCRIPTS_MAX;
+
+    append_shell_texts(program, &scripts_left, &texts);
+    owned(free) char *all = buffer_text(&texts);
+    return needs_ranks(all);
 }
 
 static const char *program_name(const struct statement *statement)

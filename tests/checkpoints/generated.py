@@ -1,6 +1,6 @@
 """generated.py SEED DIRECTORY [--resume PATH]: a training program whose habits depend on the seed.
 
-It knows nothing of Waferd. At each place where a fault may strike, it reports to its test
+It knows nothing of Waferd. At each place where a fault may strike, it reports to differential.py
 through the socket $CONTROL and waits for an answer.
 """
 import hashlib

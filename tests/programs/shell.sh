@@ -140,6 +140,8 @@ ok 'a shell that will run several times is announced'
 rank_of() { printf '%s\n' '#!/bin/sh' "$1" 'printenv RANK || echo none' >ranked && chmod +x ranked && run 0 run -q ./ranked && tail -n 1 "$folder/out"; } # LINE
 same "$(rank_of '[ "$RANK" = 0 ] || exit 0')" 0 && same "$(rank_of 'MASTER_PORT=1; : "$MASTER_PORT ${WORLD_SIZE}"')" 0 && run 0 run -q sh -c 'echo $RANK' && same "$(cat "$folder/out")" 0
 ok 'a shell script that cannot work without its rank gets one'
+printf '%s\n' '#!/bin/sh' 'echo "rank $RANK"; [ "$1" ] || ./inner again' >inner && chmod +x inner && same "$(rank_of 'true && exec ./inner')" 'rank 0'
+ok 'so does a script that runs such a script'
 for line in ': "${RANK:-0}" "$RANK"' '[ -z "$RANK" ]' 'MASTER_PORT=29500; : "$MASTER_PORT"' '# uses $RANK' ': "$RANKS $LORA_RANK"'; do
     same "$(rank_of "$line")" none
     ok "a script with this line runs as in a shell: ${line#\# }"
