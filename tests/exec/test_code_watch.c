@@ -57,6 +57,9 @@ static const struct {
       "python a.py", "a.py, model.py" },
     { "touch model.py", "trainer --net model:Net", "model.py" },
     { "touch a.py b.py", "  # as in b.py\npython a.py", "a.py" },
+    { "printf '%s\\n' '\"\"\"See b.py.\"\"\"' 'def f():' '  \"\"\"Or' '  c.yaml\"\"\"' '  run(' "
+      "'\"\"\"sh d.sh\"\"\")' >a.py && touch b.py c.yaml d.sh",
+      "python a.py", "a.py, d.sh" },
     { "echo 'load(open(\"hyper.json\"))' >a.py && touch hyper.json", "python a.py",
       "a.py, hyper.json" },
     { "echo 'f(\"--config\", default=\"h.json\")' >a.py && touch h.json", "python a.py",

@@ -296,6 +296,31 @@ static char *next_word(char **rest)
     return word;
 }
 
+#define QUOTES "\"\"\""
+
+struct docstring {
+    bool is_open;
+    bool is_too_late; /* it may only begin a module, or follow a line such as "def main():" */
+};
+
+/* Call this for each line of Python that is no comment. */
+static bool is_in_docstring(struct docstring *docstring, const char *line)
+{
+    const char *start = line + strspn(line, " \t\r"), *end = start + strlen(start);
+    bool opens = !docstring->is_open && !docstring->is_too_late && strncmp(start, QUOTES, 3) == 0;
+
+    if (opens || docstring->is_open) {
+        docstring->is_open = !strstr(start + (opens ? 3 : 0), QUOTES);
+        docstring->is_too_late = true;
+        return true;
+    }
+    while (end > start && strchr(" \t\r", end[-1]))
+        end--;
+    if (end > start)
+        docstring->is_too_late = end[-1] != ':';
+    return false;
+}
+
 /* Add the scripts and settings that `text` names, and the modules that it imports. `previous` is
  * the word before the text. */
 static void scan(struct search *search, const char *base, const char *previous, const char *text)
@@ -303,15 +328,18 @@ static void scan(struct search *search, const char *base, const char *previous, 
     owned(free) char *copy = text_copy(text);
     const char *package = "";
     bool imports = false, continues = false;
+    struct docstring docstring = {};
 
-    source_search_add_words(&search->words, text);
     for (char *lines = copy, *line; (line = strsep(&lines, "\n"));) {
         if (!imports || !continues) {
             imports = false;
             package = "";
         }
-        if (search->query->skips_comments && line[strspn(line, " \t")] == '#')
+        if (search->query->skips_comments &&
+            (line[strspn(line, " \t")] == '#' ||
+             (search->is_python && is_in_docstring(&docstring, line))))
             continue;
+        source_search_add_words(&search->words, line);
         continues = (strpbrk(line, "(\\") || imports) && !strchr(line, ')');
         if (search->is_python && !imports && !may_name_file(line))
             continue;

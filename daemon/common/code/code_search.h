@@ -33,10 +33,10 @@ struct code_search_ops {
 
 struct code_query {
     const Wafer__JobSpec *spec;
-    int directory;        /* the program's working directory */
-    struct strings known; /* borrowed: files that come first, whether or not they exist */
-    const char *place;    /* another directory in which the program may look; or NULL */
-    bool skips_comments;
+    int directory;             /* the program's working directory */
+    struct strings known;      /* borrowed: files that come first, whether or not they exist */
+    const char *place;         /* another directory in which the program may look; or NULL */
+    bool skips_comments;       /* and docstrings */
     bool finds_variable_files; /* NAME.env that a shell reads, which may hold secrets */
     size_t entries_max;        /* that source_search() reads of a directory */
     const struct code_search_ops *ops;
