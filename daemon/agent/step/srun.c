@@ -163,8 +163,9 @@ static char *task_directory(const struct srun *self)
     owned(free) char *path = getcwd(NULL, 0);
     size_t length = strlen(self->allocation->directory);
 
-    if (path && strncmp(path, self->allocation->directory, length) == 0 &&
-        strchr("/", path[length]))
+    if (!path)
+        err(EXIT_FAILURE, "error: cannot find the working directory");
+    if (strncmp(path, self->allocation->directory, length) == 0 && strchr("/", path[length]))
         return text_format(".%s", path + length);
     return TAKE(path);
 }
