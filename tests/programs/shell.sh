@@ -75,6 +75,14 @@ mkdir "$own" && (export TMPDIR=$own && run 0 run -q sh -c "$saves" && same "$(ca
 ok "a job keeps its submitter's TMPDIR, and its files stay there"
 (unset TMPDIR && run 0 run -q mktemp) && made=$(cat "$folder/out") && same "${made%/*}" /tmp && rm "$made"
 ok 'without one, it has /tmp'
+for line in 'rm -rf $TMPDIR/*' 'trap '"'"'rm -r "${TMPDIR:?}"/*'"'"' EXIT' 'rm -rf -- "$TMPDIR"' 'cd $TMPDIR && rm -f *' 'find $TMPDIR -type f -delete'; do
+    touch "$own/precious" && (export TMPDIR=$own && run 0 run -q sh -c "touch \$TMPDIR/mine; $line") && rm "$own/precious"
+    ok "a job that empties its TMPDIR has its own: $line"
+done
+(export TMPDIR=$own && run 0 run -q sh -c 'touch $TMPDIR/result $TMPDIR/x.tmp; rm -f $TMPDIR/*.tmp $TMPDIR/x') && rm "$own/result"
+ok 'a job that removes only some files there keeps the others'
+(unset TMPDIR && run 0 run -q --env "WAFER_TMPDIR=$own" sh -c 'realpath $TMPDIR') && grep -q "^$own/." "$folder/out"
+ok "a job of the previous release keeps its private directory below the submitter's"
 
 batch() { sbatch -QW -o "$folder/out" --wrap "$1"; } # SCRIPT
 (unset TMPDIR && batch 'ls -A $TMPDIR && touch $TMPDIR/x && echo $TMPDIR') && made=$(cat "$folder/out") && [ "$made" != /tmp ] &&
@@ -84,6 +92,8 @@ printf '%s\n' '#!/bin/sh' './inner.sh' >outer.sh && printf '%s\n' '#!/bin/sh' 'e
     (unset TMPDIR && run 0 run -q ./outer.sh) && made=$(cat "$folder/out") && [ "$made" != /tmp ] && within 30 test ! -e "$made" &&
     (unset TMPDIR && run 0 run -q sh -c 'echo ${TMPDIR:-/tmp}') && same "$(cat "$folder/out")" /tmp
 ok 'so does any other program whose code uses it, unless that code falls back to a path'
+! batch 'mkdir gone && cd gone && rmdir ../gone && srun touch misplaced' && out_has 'cannot find the working directory' && [ ! -e misplaced ]
+ok 'srun fails in a deleted directory, and does not use another'
 where='touch $SLURM_TMPDIR/x && echo ${#SLURM_TMPDIR} $(stat -Lc %a $SLURM_TMPDIR) $(realpath $SLURM_TMPDIR) $SLURM_TMPDIR'
 (export TMPDIR=$own && batch "$where") && read -r length mode path link <"$folder/out" &&
     [ "$length" -le 39 ] && same "$mode ${path%/*/*}" "700 $own" && [ -z "$(ls -A "$own")" ] && [ ! -L "${link%/*}" ]

@@ -70,8 +70,10 @@ void shell_state_read(struct strings *ret)
     umask(mask);
     strings_add(ret, text_format(UMASK_VARIABLE "=%04o", mask));
     strings_add(ret, describe_limits());
-    if (temporary && *temporary)
-        strings_add(ret, text_format(TMPDIR_VARIABLE "=%s", temporary));
+    if (!temporary || !*temporary)
+        return;
+    strings_add(ret, text_format(TMPDIR_VARIABLE "=%s", temporary));
+    strings_add(ret, text_copy(KEEPS_TMPDIR_VARIABLE "=1"));
 }
 
 void shell_state_set_umask(const char *text)

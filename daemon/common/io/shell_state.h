@@ -15,6 +15,8 @@
 #define UMASK_VARIABLE  "WAFER_UMASK"
 #define LIMITS_VARIABLE "WAFER_LIMITS"
 #define TMPDIR_VARIABLE "WAFER_TMPDIR"
+/* An older job lacks it, and expects a private directory below that one. */
+#define KEEPS_TMPDIR_VARIABLE "WAFER_KEEPS_TMPDIR"
 
 /* Add this process's state, as NAME=VALUE. */
 void shell_state_read(struct strings *ret);

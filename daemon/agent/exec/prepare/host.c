@@ -68,27 +68,44 @@ static bool has_disk_limit(const struct attempt *attempt)
     return attempt->settings.scratch.bytes || attempt->launch->start->has_quota_left_bytes;
 }
 
-/* $TMPDIR in a shell, unless its default is a path, as in ${TMPDIR:-/tmp}; or the same in Python.
- */
+/* $TMPDIR in a shell or a Makefile, unless its default is a path, as in ${TMPDIR:-/tmp}; or the
+ * same in Python. */
 #define USES_TMPDIR                                                                                \
-    "[$](TMPDIR([^_[:alnum:]]|$)|[{]TMPDIR([}%/?]|:[^-]|:?-[^/]))|environ[[].TMPDIR.[]]"
+    "[$](TMPDIR([^_[:alnum:]]|$)|[{(]TMPDIR([})%/?]|:[^-]|:?-[^/]))|environ[[].TMPDIR.[]]"
+/* A command that removes the whole directory, such as rm -rf "$TMPDIR"/ followed by a star. */
+#define EMPTIES_TMPDIR                                                                             \
+    "\\<(rm|mv)( [^;&|]*)? \"?[$][{(]?TMPDIR(:[?])?[})]?[\"/.*]*([ ;&|)']|$)|"                     \
+    "\\<find \"?[$][{]?TMPDIR[}\"/]* .*(-delete|rm )|rmtree[(]os[.]environ[[].TMPDIR.[]]"
+#define EMPTIES_DIRECTORY                                                                          \
+    "\\<rm( -[a-zA-Z]+)* ([.]/)?[*]([ ;&|)']|$)" /* perhaps after cd $TMPDIR */
 
-/* Without a TMPDIR of its submitter, `cp -r $TMPDIR/. out` needs a host that makes one for each
- * job. With /tmp, it would copy or delete the files of other jobs. */
-static bool expects_own_temporary(const struct attempt *attempt)
+static bool code_has(const struct attempt *attempt, const char *pattern)
 {
     const Wafer__Program *program = attempt->spec->program;
     const char *code = program->snapshot && program->workdir ? program->workdir : ".";
 
-    return !environment_of_step(attempt, "TMPDIR") &&
-           code_has_line(attempt->spec, code, attempt->home, USES_TMPDIR);
+    return code_has_line(attempt->spec, code, attempt->home, pattern);
+}
+
+/* Code that empties its TMPDIR needs a host that makes one for each job. Without a TMPDIR of its
+ * submitter, so does `cp -r $TMPDIR/. out`, which would copy all of /tmp. */
+static bool expects_own_temporary(const struct attempt *attempt, const char *submitted)
+{
+    owned(free) char *is_kept = environment_submitted(attempt, KEEPS_TMPDIR_VARIABLE);
+
+    if (submitted && !is_kept)
+        return true;
+    if (!submitted && environment_of_step(attempt, "TMPDIR"))
+        return false;
+    return code_has(attempt, USES_TMPDIR) &&
+           (!submitted || code_has(attempt, EMPTIES_TMPDIR "|" EMPTIES_DIRECTORY));
 }
 
 /* The TMPDIR that the job would have under Slurm, or NULL if it gets its private directory. */
 static const char *temporary_to_keep(const struct attempt *attempt, const char *submitted)
 {
-    if (needs_private_temporary(attempt) ||
-        (!submitted && (has_disk_limit(attempt) || expects_own_temporary(attempt))))
+    if (needs_private_temporary(attempt) || (!submitted && has_disk_limit(attempt)) ||
+        expects_own_temporary(attempt, submitted))
         return NULL;
     return submitted ?: environment_of_step(attempt, "TMPDIR") ?: "/tmp";
 }
