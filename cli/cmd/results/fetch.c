@@ -236,11 +236,11 @@ static void set_apart(int staging, const char *path, const char *name)
 static void note_updated(struct fetch *self, const char *path)
 {
     const Wafer__Job *job = self->job;
-    /* `wafer resume` needs the mark of the last attempt, whose epoch is at least its number. */
-    uint64_t epoch = job->state == WAFER__JOB__STATE__SUCCEEDED ? UINT64_MAX : job->attempt;
 
     if (!path || !job_state_is_terminal(job->state))
         return;
+    /* `wafer resume` needs the mark of the last attempt, whose epoch is at least its number. */
+    uint64_t epoch = job->state == WAFER__JOB__STATE__SUCCEEDED ? UINT64_MAX : job->attempt;
     self->updated = memory_resize(self->updated, self->updated_count + 1, sizeof(*self->updated));
     self->updated[self->updated_count++] =
         (struct updated){ job->id, job->array_id, epoch, job->array_size, text_copy(path) };
