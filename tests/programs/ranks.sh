@@ -140,7 +140,8 @@ if case == "other":
     print("RANK is not set, so this process trains alone", file=sys.stderr)
     raise KeyError("lora_rank or LORA_RANK")
 END
-for words in 'python3 fails.py variable' 'python3 fails.py group' "sh -uc 'printenv \$WORLD_SIZE'" "sh -c 'test -n \"\$RANK\"'"; do
+echo 'printenv $WORLD_SIZE' >piped
+for words in 'python3 fails.py variable' 'python3 fails.py group' "sh -c 'sh -u <piped'" "sh -c 'test -n \"\$RANK\"'"; do
     eval "run 1 run $words" && err_has 'add --launch per_rank' && id=$(last_job) && is "$id" .attempt 1 &&
         run 0 explain "$id" && out_has 'add --launch per_rank'
     ok "a failure for lack of a rank names --launch per_rank: $words"
