@@ -65,12 +65,12 @@ static const char *variable(void *userdata, const char *name)
     return program_variable(walk->program, name) ?: strcmp(name, "HOME") ? NULL : walk->home;
 }
 
-/* The code has the word `test`, but test.py is a program of its own. */
+/* The code has the words `run` and `test`, but run.sh and test.py are programs of their own. */
 static bool is_other_program(void *userdata, const char *path)
 {
-    owned(free) char *text = read_text(userdata, path);
+    owned(free) char *text = has_suffix(path, "py") ? read_text(userdata, path) : NULL;
 
-    return text && strstr(text, "__main__");
+    return !text || strstr(text, "__main__");
 }
 
 void code_each_text(const Wafer__JobSpec *spec, const char *directory, const char *home,
