@@ -74,9 +74,10 @@ ok 'with --faults systems fail by themselves'
 stop_all
 
 # Random faults depend on the date. For two kinds, wafer-system(1) promises no undisturbed result: one system alone
-# cannot detect a small outlier, and a bug fails on every system of the host.
+# cannot detect a small outlier, and a bug fails on every system of the host. A restart ends the agent, and this site has
+# no service manager to start it again.
 mkdir "$folder/state" "$folder/vault"
-rates='[{kind: OUTLIER, per_1000_days: 0}, {kind: BUG, per_1000_days: 0}]'
+rates='[{kind: OUTLIER, per_1000_days: 0}, {kind: BUG, per_1000_days: 0}, {kind: RESTART, per_1000_days: 0}]'
 { speed=3000 site_places && echo "pools: [{name: wafer, platform: cs3, faults: {factor: 500, rates: $rates}}]"; } >"$folder/site.yaml"
 site_begin && site_systems --site "$folder/site.yaml" --seed 7 --pool wafer=cs3:6:s && within 40 is_down &&
     stormy=$(submit "$folder/short.yaml") && run 0 wait --timeout "$patience" "$stormy" &&

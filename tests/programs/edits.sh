@@ -18,7 +18,7 @@ begin_job() { id=$(start --set retry.max=9 --set retry.backoff.first=1ms "$@") &
 has_begun() { within 30 logged "$1" 'attempt 1 has rate'; }
 crash() { kill -KILL "$(cat "pid-$1")"; }
 is_held() { within 30 is "$1" .state HELD; }
-ends_with() { touch "go-$1" && within 30 logged "$1" "attempt [2-9] has rate $2" && ends 0 "$1"; } # JOB RATE
+ends_with() { within 30 logged "$1" "attempt [2-9] has rate $2" && touch "go-$1" && ends 0 "$1"; } # JOB RATE
 is_edited() { is "$1" .after_crash.edited_code true; }
 
 write_run 1 && git add run.sh && git commit -qm first && begin_job ./run.sh && cp run.sh first && sed -i s/rate=1/rate=2/ run.sh &&

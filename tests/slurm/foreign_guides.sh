@@ -100,6 +100,7 @@ ok 'a queued job runs after the whole cache is removed'
 
 script 'scontrol ping && echo run >>runs && [ $(wc -l <runs) = 1 ] || exit 0
 until [ -e go ]; do sleep 0.1; done && scontrol requeue $SLURM_JOB_ID && sleep 600' && submits running &&
-    within 60 has_lines running/runs 1 && rm -r "${far:?}/.cache" && touch "$far/running/go" && ends 0 "$id" && lines_are running/runs 'run run'
+    within 60 has_lines running/runs 1 && within 30 rm -rf "${far:?}/.cache" && # the agent may add a file during a removal
+    touch "$far/running/go" && ends 0 "$id" && lines_are running/runs 'run run'
 ok 'a running script can requeue itself after the whole cache is removed'
 finish

@@ -92,7 +92,8 @@ ok 'wafer release ends that wait, and keeps the Slurm job'
 
 partition DOWN &&
     alone=$(script alone 'queue -J next -d afterany:$SLURM_JOB_ID "$0"; ~/train 3; exit 1') &&
-    smaller=$(script smaller '"$HOME"/train 3; queue -J rest --wrap "sleep 1; ~/train 6"; exit 1') &&
+    smaller=$(script smaller '"$HOME"/train 3
+        queue -J rest --wrap "until scontrol show job $SLURM_JOB_ID | grep -q Restarts=[1-9]; do sleep 0.5; done; ~/train 6"; exit 1') &&
     within 60 in_slurm "$alone" PENDING &&
     within 60 in_slurm "$smaller" PENDING &&
     go_away &&
