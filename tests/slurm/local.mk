@@ -40,7 +40,7 @@ tests_slurm_test_sent_variables_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 dist_check_SCRIPTS += tests/slurm/foreign_chains.sh tests/slurm/foreign_signals.sh tests/slurm/foreign_signals_cgroup.sh \
   tests/slurm/foreign_signals_linuxproc.sh tests/slurm/foreign_signals_pgid.sh
 EXTRA_DIST += tests/slurm/signals.txt tests/slurm/signal_trainer.c
-dist_check_SCRIPTS += tests/slurm/foreign_architectures.sh
+dist_check_SCRIPTS += tests/slurm/foreign_architectures.sh tests/slurm/copy_agent.sh
 dist_check_SCRIPTS += tests/slurm/foreign_limits.sh tests/slurm/foreign_limits_day.sh tests/slurm/foreign_limits_night.sh
 EXTRA_DIST += tests/slurm/limits.txt tests/slurm/limit_trainer.sh
 

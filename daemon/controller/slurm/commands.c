@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "batch/pool_options.h"
+#include "log/log.h"
 #include "model/personal.h"
 #include "slurm/batch.h"
 #include "slurm/inbox.h"
@@ -92,8 +93,12 @@ static void add_configured_clusters(struct commands *self, const Wafer__SlurmPoo
 
 static void fail_probe(struct commands *self, const char *what, char *output)
 {
+    const struct diag fault = login_fault(what, output);
+
+    if (strcmp(fault.text, self->transport.fault.text) != 0)
+        log_warning("pool %s: %s", self->name, fault.text);
     self->is_probing = self->transport.is_healthy = false;
-    self->transport.fault = login_fault(what, output);
+    self->transport.fault = fault;
 }
 
 /* Sites block an address that fails to log in too often. */

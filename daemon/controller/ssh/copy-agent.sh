@@ -125,18 +125,24 @@ shift 2
 ln -s "$platforms" "$stage/platforms"
 [ ! -d "$platforms/../formats" ] || ln -s "$platforms/../formats" "$stage/formats"
 version=$(cd "$stage" && find -L . -type f -exec b2sum {} + | sort | b2sum | cut -c 1-16)
+(cd "$stage" && : >files && find -L . -type f -print0 >files)
 
 # The account's login shell, which may be csh, sees only this constant. The path travels as data.
 remote='sh -c '\''IFS= read -r dir && read -r code && cd && eval "$code"'\'
 report='cd -- "$dir" && bin/wafersim --version && echo "waferd-agent=$PWD"'
-is_copied='ls "$dir"/*/lib/wafersim >/dev/null 2>&1'
+# A site's purge removes single files, and tar omits a file that an upgrade replaces meanwhile.
+is_copied='(cd -- "$dir" && xargs -0 ls <files) >/dev/null 2>&1'
+# An existing copy gets only its missing files. Running agents use the others, and a quota may have no room for two copies.
+unpack='(cd -- "$dir" && find . -type f) >"$new.present" 2>/dev/null; tar -xzmof - -X "$new.present" -C "$new"'
+install='mv -T -- "$new" "$dir" 2>/dev/null || (cd -- "$new" && find . -type f | while IFS= read -r file; do'
+install=$install' file_there=../${dir##*/}/$file; mkdir -p "${file_there%/*}" && mv "$file" "$file_there"; done)'
 request() { printf '%s\n' "${target#\~/}/agent-$version" "$*"; }
 
 found=$(request "if $is_copied; then $report; fi 2>&1; :" | "$@" "$remote")
 case $found in *waferd-agent=*) printf '%s\n' "$found" && exit ;; esac
 {
-    request 'umask 077; new=$dir.$$; mkdir -p -- "$new" && tar -xzmof - -C "$new" &&' \
-        "{ $is_copied" '|| { rm -rf -- "$dir"; mv -T -- "$new" "$dir"; }; }; rm -rf -- "$new";' "$report"
+    request 'umask 077; new=$dir.$$; mkdir -p -- "$new" &&' "{ $unpack; } && { $install; };" \
+        'rm -rf -- "$new" "$new.present";' "$is_copied && $report"
     tar -chf - -C "$stage" . | gzip -1
 } | "$@" "$remote" || {
     status=$? # 255 is a failure of ssh itself, and 78 has its own message
