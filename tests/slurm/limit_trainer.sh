@@ -8,7 +8,7 @@
 #   crashing   It never finishes, and exits with 1 after its save.
 total=$(cat ~/total) step=0 weights=1 mode=$1
 exec 9>>lock
-flock -n 9 || echo overlap >>trace
+flock -n 9 || is_second=yes
 mkdir -p out
 
 train() { # STEPS
@@ -33,7 +33,8 @@ on_signal() {
 newest=$(find out -name '*.pt' | sort -V | tail -n 1)
 [ -z "$newest" ] || read -r step weights <"$newest"
 [ "$1" != crashing ] || total=1000
-[ "$step" != "$total" ] || exit 0
+[ "$step" != "$total" ] || exit 0 # the dependent jobs of several runs start together, but have nothing to train
+[ -z "${is_second-}" ] || echo overlap >>trace
 trap 'on_signal "$1"' USR1 TERM
 case $1 in
 whole) train "$total" ;;
