@@ -94,8 +94,8 @@ static void read_command(const Wafer__Program *program)
     assert(!line.main || line.main->has_program);
     for (size_t i = 0; i < line.count; i++) {
         const struct statement *statement = &line.statements[i];
-        assert(statement->has_program ? statement->program < statement->words.count
-                                      : !statement->launcher);
+        assert(statement->has_program || !statement->launcher);
+        assert(statement->program < statement->words.count);
         assert(statement->script < statement->words.count);
         assert(statement->text < statement->words.count);
     }

@@ -106,6 +106,7 @@ static void assert_statements(const Wafer__Program *program, const char *expecte
     command_line_parse(program, &line);
     for (size_t i = 0; i < line.count; i++) {
         const struct statement *statement = &line.statements[i];
+        ck_assert_uint_lt(statement->program, statement->words.count);
         buffer_append_text(&text, i ? " / " : "");
         for (size_t j = 0; j < statement->words.count; j++) {
             bool is_main = statement == line.main && j == statement->program;

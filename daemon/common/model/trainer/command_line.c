@@ -179,8 +179,10 @@ static void find_program(struct statement *self, size_t count)
             self->script = operand;
         if (!is_python && !launcher_at(words, i) && !has_word(words, i, "*.@(py|sh)"))
             continue;
+        if (is_python && operand >= words->count)
+            return;
         self->program = is_python ? operand : i;
-        self->has_program = self->program < words->count;
+        self->has_program = true;
         self->launcher = launcher_at(words, self->program);
         return;
     }
