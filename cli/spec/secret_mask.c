@@ -53,7 +53,8 @@ static const char *skip_quoted(const char *at)
     char quote = *at;
 
     if (at[1] == quote && at[2] == quote) {
-        const char *end = strstr(at + 3, (char[]){ quote, quote, quote, '\0' });
+        const char quotes[] = { quote, quote, quote, '\0' };
+        const char *end = strstr(at + 3, quotes);
         return end ? end + 3 : at + strlen(at);
     }
     for (at++; *at && *at != '\n' && *at != quote; at++)
