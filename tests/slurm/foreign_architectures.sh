@@ -60,6 +60,7 @@ are_other n2 &&
     cluster_run mount -o remount,bind,noexec /scratch &&
     up_fails --set agent_dir=/scratch/agent &&
     err_has noexec &&
+    within 30 grep -q 'pool cluster: .*noexec' "$ada/.local/state/waferd/one/waferd.log" &&
     cluster_run mount -o remount,bind,exec /scratch &&
     foreign_up --native --set agent_dir=/scratch/agent
 ok 'the check also fails if the agent cannot be executed, and passes once it can'

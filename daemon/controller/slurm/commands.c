@@ -11,7 +11,6 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "batch/pool_options.h"
-#include "log/log.h"
 #include "model/personal.h"
 #include "slurm/batch.h"
 #include "slurm/inbox.h"
@@ -93,12 +92,8 @@ static void add_configured_clusters(struct commands *self, const Wafer__SlurmPoo
 
 static void fail_probe(struct commands *self, const char *what, char *output)
 {
-    const struct diag fault = login_fault(what, output);
-
-    if (strcmp(fault.text, self->transport.fault.text) != 0)
-        log_warning("pool %s: %s", self->name, fault.text);
     self->is_probing = self->transport.is_healthy = false;
-    self->transport.fault = fault;
+    self->transport.fault = login_fault(what, output);
 }
 
 /* Sites block an address that fails to log in too often. */

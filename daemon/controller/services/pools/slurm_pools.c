@@ -234,6 +234,15 @@ void slurm_pools_wake(struct slurm_pools *pools)
     sd_event_source_set_time_relative(pools->timer, 0);
 }
 
+static void log_new_fault(struct slurm_pool *pool)
+{
+    const char *fault = pool->transport->fault.text;
+
+    if (*fault && !pool->has_logged_fault)
+        log_warning("pool %s: %s", pool->config->name, fault);
+    pool->has_logged_fault = *fault != '\0';
+}
+
 static int on_round(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct slurm_pools *pools = userdata;
@@ -248,6 +257,7 @@ static int on_round(sd_event_source *source, uint64_t usec, void *userdata)
             pool->probe_us = now_us + slurm_poll_us(pool->config->slurm);
             pool->transport->ops->probe(pool->transport);
         }
+        log_new_fault(pool);
         job_ids_tick(pool, now_us); /* before a submission, whose script reads the claim */
         orders_remove_others(pool);
     }

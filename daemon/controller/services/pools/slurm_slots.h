@@ -34,6 +34,7 @@ struct slurm_pool {
     struct inbox_copier *copier; /* NULL: its jobs have no inboxes */
     bool has_old_outcomes;       /* ended Slurm jobs may have left outcome files to remove */
     bool was_healthy;            /* its transport, in the last round */
+    bool has_logged_fault;       /* since its transport last had none */
     uint64_t claimed_until;      /* the end of its block of job ids; see job_ids.c */
     int64_t claim_us;            /* when the next block may be claimed */
 };
