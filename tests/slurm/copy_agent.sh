@@ -29,6 +29,11 @@ agent=$(inode_of wafersim) &&
     same "$(inode_of wafersim)" "$agent"
 ok 'purged files are replaced, and the files of running agents stay'
 
+find cache -type f -exec truncate -s 0 {} + &&
+    copy &&
+    diff -r platforms cache/agent-*/platforms
+ok 'a copy whose files are empty is replaced'
+
 touch vanish &&
     copy &&
     [ -e vanish ] &&

@@ -130,10 +130,10 @@ version=$(cd "$stage" && find -L . -type f -exec b2sum {} + | sort | b2sum | cut
 # The account's login shell, which may be csh, sees only this constant. The path travels as data.
 remote='sh -c '\''IFS= read -r dir && read -r code && cd && eval "$code"'\'
 report='cd -- "$dir" && bin/wafersim --version && echo "waferd-agent=$PWD"'
-# A site's purge removes single files, and tar omits a file that an upgrade replaces meanwhile.
-is_copied='(cd -- "$dir" && xargs -0 ls <files) >/dev/null 2>&1'
+# A site's purge removes single files, tar omits a file that an upgrade replaces meanwhile, and a crash can leave new files empty.
+is_copied='(cd -- "$dir" && [ -s files ] && xargs -0 ls <files) >/dev/null 2>&1'
 # An existing copy gets only its missing files. Running agents use the others, and a quota may have no room for two copies.
-unpack='(cd -- "$dir" && find . -type f) >"$new.present" 2>/dev/null; tar -xzmof - -X "$new.present" -C "$new"'
+unpack='(cd -- "$dir" && find . -type f -size +0) >"$new.present" 2>/dev/null; tar -xzmof - -X "$new.present" -C "$new"'
 install='mv -T -- "$new" "$dir" 2>/dev/null || (cd -- "$new" && find . -type f | while IFS= read -r file; do'
 install=$install' file_there=../${dir##*/}/$file; mkdir -p "${file_there%/*}" && mv "$file" "$file_there"; done)'
 request() { printf '%s\n' "${target#\~/}/agent-$version" "$*"; }
