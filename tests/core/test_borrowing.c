@@ -1,4 +1,4 @@
-/* Borrowing of quota in pools that are too large for a scenario file. */
+/* Borrowing of quota at sites that are too large for a scenario file. */
 #include <string.h>
 
 #include "base/buffer.h"
@@ -10,8 +10,8 @@
 enum { HOST_SYSTEMS = 25 };
 
 /* Job 2 waits for job 1 until 10 h, and keeps all of its user's quota from then on. The pool `gpu`
- * is idle, and has dormant jobs of another user. */
-static struct scenario *site_new(unsigned gpu_systems, unsigned dormant_jobs)
+ * is idle. Another user has dormant jobs in `queue`. */
+static struct scenario *site_new(unsigned gpu_systems, unsigned dormant_jobs, const char *queue)
 {
     struct scenario *scenario = scenario_new();
 
@@ -28,8 +28,8 @@ static struct scenario *site_new(unsigned gpu_systems, unsigned dormant_jobs)
     scenario_run(scenario, "0s submit systems.count=3 limit=10h uid=1001");
     scenario_run(scenario, "0s submit systems.count=6 limit=10h");
     owned(free) char *line = text_format(
-        "0s submit queue=gpu data.class=public uid=1002 begin=2100-01-01T00:00:00Z array=1-%u",
-        dormant_jobs);
+        "0s submit queue=%s data.class=public uid=1002 begin=2100-01-01T00:00:00Z array=1-%u",
+        queue, dormant_jobs);
     scenario_run(scenario, line);
     return scenario;
 }
@@ -45,24 +45,30 @@ static unsigned grants(struct scenario *scenario, const char *line)
 
 static const struct {
     unsigned systems, jobs;
+    const char *queue;
     bool pauses;
-} pools[] = { { 1000, 1000, false }, { 1025, 900, false }, { 1025, 1000, true } };
+} sites[] = {
+    { 975, 1000, "gpu", false },
+    { 1025, 900, "gpu", false },
+    { 1025, 1000, "gpu", true },
+    { 1000, 1000, "wafer", true },
+};
 
-START_TEST(only_a_large_pool_pauses_for_a_second_after_a_try)
+START_TEST(only_a_large_site_pauses_for_a_second_after_a_try)
 {
-    struct scenario *scenario = site_new(pools[_i].systems, pools[_i].jobs);
+    struct scenario *scenario = site_new(sites[_i].systems, sites[_i].jobs, sites[_i].queue);
 
     ck_assert_uint_eq(grants(scenario, "0s submit queue=gpu data.class=public limit=11h"), 0);
     ck_assert_uint_eq(grants(scenario, "0s submit queue=gpu data.class=public limit=9h"),
-                      !pools[_i].pauses);
-    ck_assert_uint_eq(grants(scenario, "1s timer"), pools[_i].pauses);
+                      !sites[_i].pauses);
+    ck_assert_uint_eq(grants(scenario, "1s timer"), sites[_i].pauses);
     scenario_free(scenario);
 }
 END_TEST
 
-START_TEST(a_large_pool_lets_four_jobs_borrow_in_a_second)
+START_TEST(a_large_site_lets_four_jobs_borrow_in_a_second)
 {
-    struct scenario *scenario = site_new(1025, 1000);
+    struct scenario *scenario = site_new(1025, 1000, "gpu");
 
     ck_assert_uint_eq(grants(scenario, "0s submit queue=gpu data.class=public limit=9h array=1-6"),
                       4);
@@ -77,9 +83,9 @@ int main(void)
     TCase *tcase = tcase_create("borrowing");
 
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, only_a_large_pool_pauses_for_a_second_after_a_try, 0,
-                        ELEMENTS(pools));
-    tcase_add_test(tcase, a_large_pool_lets_four_jobs_borrow_in_a_second);
+    tcase_add_loop_test(tcase, only_a_large_site_pauses_for_a_second_after_a_try, 0,
+                        ELEMENTS(sites));
+    tcase_add_test(tcase, a_large_site_lets_four_jobs_borrow_in_a_second);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -172,7 +172,8 @@ static bool find_systems(const struct core *core, const struct claim *claim, str
 {
     if (!is_complete(claim))
         return schedule_choose(core, claim->job, CHOOSE_FREE, ret) &&
-               promises_allow_start(core, claim->job, ret, core->now_us);
+               promises_allow_place(core, claim->job, ret, core->now_us) &&
+               promises_allow_loan(core, claim->job, core->now_us);
     for (uint32_t i = 0; i < claim->count; i++)
         ret[i] = claim->systems[i];
     return true;

@@ -14,10 +14,10 @@
 
 /* Of the queue and of each quota, a pass looks at this many jobs and tries this many of them. */
 enum { SCANNED_JOBS = 1000, TRIED_JOBS = 64 };
-/* A try visits every host, and a start needs a new forecast. Borrowing is therefore rationed in a
- * pool that has more than LARGE_POOL systems and as many pending jobs. It pauses after LARGE_STARTS
- * starts, and when no job can start or TRIED_JOBS in a row have been refused. */
-enum { LARGE_POOL = 1000, LARGE_STARTS = 4 };
+/* A try visits every host, and a start needs a new forecast of all pools. Borrowing is therefore
+ * rationed at a site that has more than LARGE_SITE systems and as many pending jobs. It pauses in a
+ * pool after LARGE_STARTS starts, and when no job can start or TRIED_JOBS in a row are refused. */
+enum { LARGE_SITE = 1000, LARGE_STARTS = 4 };
 #define BORROWING_PAUSE_US SECOND_US
 
 struct candidates {
@@ -36,9 +36,15 @@ struct candidates {
     size_t refused_count, refused_capacity;
 };
 
-static bool is_large(const struct pool *pool)
+static bool is_large(const struct core *core)
 {
-    return pool->systems > LARGE_POOL && pool->queued > LARGE_POOL;
+    size_t systems = 0, pending = 0;
+
+    for (size_t i = 0; i < core->pool_count; i++) {
+        systems += core->pools[i].systems;
+        pending += core->pools[i].queued;
+    }
+    return systems > LARGE_SITE && pending > LARGE_SITE;
 }
 
 static void pause_borrowing(struct pool *pool)
@@ -219,7 +225,7 @@ static bool try_borrowing(struct candidates *candidates, struct job *job)
             return false;
     }
     if (preemption_try(candidates->core, job)) {
-        if (is_large(pool) && ++pool->borrowing.starts == LARGE_STARTS)
+        if (is_large(pool->core) && ++pool->borrowing.starts == LARGE_STARTS)
             pause_borrowing(pool);
         return true;
     }
@@ -262,7 +268,7 @@ static bool try_candidates(struct candidates *candidates, bool has_passed)
     sort_stable(candidates->jobs, candidates->count, sizeof(struct job *), by_priority);
     forecast_forget(candidates->core->forecast);
     /* Only jobs that must borrow follow one that does. */
-    size_t most_refused = is_large(candidates->pool) ? TRIED_JOBS : SIZE_MAX;
+    size_t most_refused = is_large(candidates->core) ? TRIED_JOBS : SIZE_MAX;
     for (size_t i = 0; i < candidates->count && !found && candidates->refused_count < most_refused;
          i++)
         found = try_job(candidates, candidates->jobs[i], has_passed);
@@ -293,7 +299,7 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
     }
     if (try_candidates(&candidates, has_passed))
         return true;
-    if (has_passed && candidates.has_borrowers && is_large(pool))
+    if (has_passed && candidates.has_borrowers && is_large(core))
         pause_borrowing(pool);
     return false;
 }

@@ -41,6 +41,7 @@ struct search {
     const struct pool *pool;
     const struct job *job;
     bool is_urgent;
+    bool may_have_victims;    /* otherwise the quotas' promises are the same in every place */
     int64_t *shortfall;       /* what the job lacks in each limiting quota */
     int64_t *scratch;         /* as large, for the choice that is being made */
     struct victims of_quotas; /* candidates that use a quota with a shortfall */
@@ -91,6 +92,14 @@ static bool may_displace(const struct search *search, const struct job *job)
     if (job->has_claim)
         return victim > priority && !job->is_second_place; /* its withdrawal or stop has begun */
     return search->is_urgent && !is_stopping(job) && preemption_allows(search->core, priority, victim);
+}
+
+static bool may_displace_a_claim(const struct search *search)
+{
+    list_foreach (&search->core->claims, link)
+        if (may_displace(search, CONTAINER_OF(link, struct claim, link)->job))
+            return true;
+    return false;
 }
 
 static struct job *holder_of(const struct system *system)
@@ -423,8 +432,10 @@ static bool keeps_promises(const struct search *search, const struct choice *cho
 
     pick(search, choice, systems);
     mark(&choice->victims, true);
-    bool keeps = promises_allow_start(search->core, search->job, systems,
-                                      start_us_of(search, choice, systems));
+    int64_t start_us = start_us_of(search, choice, systems);
+    bool keeps = promises_allow_place(search->core, search->job, systems, start_us) &&
+                 (!search->may_have_victims ||
+                  promises_allow_loan(search->core, search->job, start_us));
     mark(&choice->victims, false);
     return keeps;
 }
@@ -495,9 +506,7 @@ static void try_fabric(const struct search *search, struct host *fabric, struct 
 
 static void try_host(const struct search *search, struct host *host, struct choice *best)
 {
-    bool may_have_victims = search->is_urgent || !list_is_empty(&search->core->claims);
-
-    if (!may_have_victims && places_host_is_full(search->pool, host, search->job))
+    if (!search->may_have_victims && places_host_is_full(search->pool, host, search->job))
         return;
     if (!host_answers(host) ||
         schedule_supply_on(search->core, search->job, host).healthy < search->job->entry.systems)
@@ -552,6 +561,7 @@ static bool decide(const struct core *core, const struct job *job, struct decisi
                              .is_urgent = preemption_is_urgent(core, job) };
     struct choice best = { .host = NULL };
 
+    search.may_have_victims = search.is_urgent || may_displace_a_claim(&search);
     if (find_quota_victims(&search))
         for (size_t i = 0; i < core->host_count; i++)
             try_host(&search, core->hosts[i], &best);
@@ -561,7 +571,7 @@ static bool decide(const struct core *core, const struct job *job, struct decisi
     pick(&search, &best, ret->systems);
     ret->victims = best.victims;
     ret->start_us = start_us_of(&search, &best, ret->systems);
-    return true;
+    return search.may_have_victims || promises_allow_loan(core, job, ret->start_us);
 }
 
 /* ---- acting on it ---- */

@@ -246,19 +246,34 @@ static bool start_delays_in_pool(const struct core *core, const struct loan *loa
     return delays_in_pool(&comparison, pool, ahead);
 }
 
-bool promises_allow_start(const struct core *core, const struct job *job,
+static struct loan loan_of_start(const struct start *start, const struct place_ends *ends,
+                                 int64_t start_us)
+{
+    return (struct loan){ start->job, start->core->now_us,
+                          later_us(start_us, start->job->entry.limit_us), ends };
+}
+
+bool promises_allow_place(const struct core *core, const struct job *job,
                           struct system *const *systems, int64_t start_us)
 {
     const struct start start = { core, job };
     const struct place_ends ends = { end_beside_start, &start };
-    const struct loan loan = { job, core->now_us, later_us(start_us, job->entry.limit_us), &ends };
+    const struct loan loan = loan_of_start(&start, &ends, start_us);
     const struct pool *pool = job_pool(core, job), *rival = turns_rival(pool, systems[0]->host);
 
     if (rival && rival->turn.priority <= job->entry.bucket && !preemption_is_urgent(core, job) &&
         !places_host_has_room(pool, systems[0]->host, job, &ends))
         return false;
-    return !start_delays_in_pool(core, &loan, systems) &&
-           (job->admitted || !delays_in_quotas(core, &loan));
+    return !start_delays_in_pool(core, &loan, systems);
+}
+
+bool promises_allow_loan(const struct core *core, const struct job *job, int64_t start_us)
+{
+    const struct start start = { core, job };
+    const struct place_ends ends = { end_beside_start, &start };
+    const struct loan loan = loan_of_start(&start, &ends, start_us);
+
+    return job->admitted || !delays_in_quotas(core, &loan);
 }
 
 bool promises_bind_at_least(const struct core *core, const struct job *job, const struct job *other)

@@ -16,10 +16,13 @@ struct job;
 struct system;
 
 /* Whether the pending job can run on `systems` from `start_us` to its time limit without delaying
- * a job ahead of it. Jobs marked `is_victim` count as gone. Uses the step's forecast unless the job
- * has a claim, so the caller must forget that after each change. */
-bool promises_allow_start(const struct core *core, const struct job *job,
+ * a job ahead of it in its pool. Jobs marked `is_victim` count as gone. */
+bool promises_allow_place(const struct core *core, const struct job *job,
                           struct system *const *systems, int64_t start_us);
+
+/* The same for the jobs ahead of it in its quotas. Uses the step's forecast unless the job has a
+ * claim, so the caller must forget that after each change. */
+bool promises_allow_loan(const struct core *core, const struct job *job, int64_t start_us);
 
 /* Whether a start of `job` must respect all that a start of `other` must, and takes at least as
  * much of each quota. Both are parked with a quota. */
