@@ -129,6 +129,7 @@ static void report_start(struct site *site, uint64_t job)
     fence.epoch = 1;
     progress.job = job;
     progress.fence = &fence;
+    SET(&progress, basis, WAFER__PROGRAM_EXIT__BASIS__SAVE); /* it can resume, so it may return */
     message.progress = &progress;
     step(site, (struct input){ .type = INPUT_AGENT, .agent = { FALLBACK + 1, &message } });
 }
