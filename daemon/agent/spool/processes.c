@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "io/files.h"
+#include "io/system.h"
 #include "spool/spool.h"
 
 enum { PROC_FILE_BYTES = 8 << 20, PAUSE_MAX_US = 100000 };
@@ -125,6 +126,34 @@ size_t processes_list_descendants(struct process **ret)
         }
     }
     return found;
+}
+
+static void add_children(struct family *family, pid_t pid)
+{
+    owned(free) char *path = text_format("/proc/%d/task", (int)pid);
+    DIR *threads = opendir(path);
+
+    if (!threads)
+        return;
+    for (const struct dirent *thread; (thread = readdir(threads));) {
+        owned(free) char *list =
+            thread->d_name[0] == '.' ? NULL : text_of_file("%s/%s/children", path, thread->d_name);
+        for (char *rest = list; rest && (pid = (pid_t)strtol(rest, &rest, 10)) > 0;) {
+            ARRAY_RESERVE(family->pids, family->count, family->capacity);
+            family->pids[family->count++] = pid;
+        }
+    }
+    closedir(threads);
+}
+
+struct family processes_find_family(void)
+{
+    struct family family = { NEW(pid_t), 1, 1 };
+
+    family.pids[0] = getpid();
+    for (size_t i = 0; i < family.count; i++)
+        add_children(&family, family.pids[i]);
+    return family;
 }
 
 void processes_signal_descendants(int signal)

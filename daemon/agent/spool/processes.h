@@ -16,6 +16,11 @@ struct process {
     bool is_busy;                      /* it runs, or waits for a CPU or a disk */
 };
 
+struct family {
+    pid_t *pids; /* this process comes first */
+    size_t count, capacity;
+};
+
 struct process process_read(pid_t pid);
 bool process_is_shell(pid_t pid);
 bool process_is_python(pid_t pid);
@@ -24,6 +29,9 @@ bool process_is_tee(pid_t pid);
 bool process_serves_fuse(pid_t pid);
 /* Parents come before their children. The caller frees the array. */
 size_t processes_list_descendants(struct process **ret);
+/* For a search that repeats: unlike that list, it does not read every process of the host. It can
+ * miss a process whose sibling exits meanwhile. The caller frees `pids`. */
+struct family processes_find_family(void);
 void processes_signal_descendants(int signal);
 
 /* Kill and reap all descendants. False if some are left after `patience_us`. */

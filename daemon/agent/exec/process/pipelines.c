@@ -146,9 +146,13 @@ static void add_piped(struct pipelines *pipelines, pid_t pid, bool is_hidden)
 
 static void search(struct pipelines *pipelines)
 {
-    owned(free) struct process *all = NULL;
-    size_t count = processes_list_descendants(&all);
+    const struct family family = processes_find_family();
+    size_t count = family.count - 1;
+    owned(free) struct process *all = memory_new(family.count * sizeof(*all));
 
+    for (size_t i = 0; i < count; i++)
+        all[i] = process_read(family.pids[i + 1]);
+    free(family.pids);
     for (size_t i = 0; i < count && pipelines->count < PIPED_MAX; i++) {
         if (!is_command(&all[i]))
             continue;

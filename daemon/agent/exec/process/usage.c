@@ -26,6 +26,7 @@
 #include "model/series/load.h"
 #include "model/trainer/default_launch.h"
 #include "spool/gpus.h"
+#include "spool/processes.h"
 #include "spool/spool.h"
 
 #define SAMPLE_US (10 * SECOND_US)
@@ -42,40 +43,6 @@ enum {
 };
 
 /* ---- processes ---- */
-
-struct family {
-    pid_t *pids; /* this process comes first */
-    size_t count, capacity;
-};
-
-static void add_children(struct family *family, pid_t pid)
-{
-    owned(free) char *path = text_format("/proc/%d/task", (int)pid);
-    DIR *threads = opendir(path);
-
-    if (!threads)
-        return;
-    for (const struct dirent *thread; (thread = readdir(threads));) {
-        owned(free) char *list =
-            thread->d_name[0] == '.' ? NULL : text_of_file("%s/%s/children", path, thread->d_name);
-        for (char *rest = list; rest && (pid = (pid_t)strtol(rest, &rest, 10)) > 0;) {
-            ARRAY_RESERVE(family->pids, family->count, family->capacity);
-            family->pids[family->count++] = pid;
-        }
-    }
-    closedir(threads);
-}
-
-/* Unlike processes_list_descendants(), this does not read every process of the host. */
-static struct family family_find(void)
-{
-    struct family family = { NEW(pid_t), 1, 1 };
-
-    family.pids[0] = getpid();
-    for (size_t i = 0; i < family.count; i++)
-        add_children(&family, family.pids[i]);
-    return family;
-}
 
 /* Fields 14 to 17 and 24 of proc_pid_stat(5). */
 static void add_process(pid_t pid, uint64_t *cpu_ms, uint64_t *memory_bytes)
@@ -130,7 +97,8 @@ static void sample(struct usage *usage, int64_t now_us, bool has_processes)
         cpu_ms = number_after(cpu, "usage_usec ") / 1000;
         memory_bytes = number_after(memory, "anon ") + number_after(memory, "\nshmem ");
     } else {
-        struct family family = has_processes ? family_find() : (struct family){ .count = 0 };
+        struct family family =
+            has_processes ? processes_find_family() : (struct family){ .count = 0 };
         cpu_ms = cpu_ms_of(&reaped);
         for (size_t i = 1; i < family.count; i++)
             add_process(family.pids[i], &cpu_ms, &memory_bytes);
@@ -194,7 +162,7 @@ void usage_note_work(struct usage *usage, uint64_t cpu_ms, int64_t now_us)
  * revoked private save does not count. */
 static uint64_t unlinked_bytes(const char *directory)
 {
-    struct family family = family_find();
+    struct family family = processes_find_family();
     struct map seen = { 0 };
     uint64_t bytes = 0;
 
