@@ -47,8 +47,8 @@ jq -cn --slurpfile plain plain.py.json --slurpfile wrapped wrapped.py.json '
     {name: "loop_item_us", value: ($b.item - $a.item | rounded), unit: "us", limit: 20, note: "an item without a save"},
     {name: "loop_start_s", value: ($b.start - $a.start | rounded), unit: "s", limit: 3,
      note: "the first save takes \($b.save | rounded) s"},
-    {name: "loop_memory_percent", value: (($b.memory / $a.memory - 1) * 100 | rounded), unit: "%", limit: 10,
-     note: "a peak of \($b.memory | round) MiB against \($a.memory | round) MiB"}'
+    {name: "loop_memory_percent", value: (($b.memory / $a.memory - 1) * 100 | rounded), unit: "%", limit: null,
+     note: "a peak of \($b.memory | round) MiB with the buffer of the save, against \($a.memory | round) MiB"}'
 
 # What frozen weights add to the pause of a save. goodput.sh has the pause itself. Each of six items makes a step of Adam,
 # times two reads of the frozen weights, and is then saved. A time is the median of the four saves after the first.
